@@ -1,7 +1,7 @@
 import { validDdl, type DdlOptions } from './ddl-options.js';
 import { quoted, quotedTable, type Dialect, type TableName } from './dialect.js';
 import { checkExecutor, type Executor } from './executor.js';
-import { privateTable } from './postgres-sql.js';
+import { privateTable, revokePublic } from './postgres-sql.js';
 
 /**
  * Returns the statements that create the table of the `strandline` preset. They have no effect if it exists. On Postgres, a new
@@ -20,6 +20,12 @@ export function outboxDdl(options: DdlOptions): string[] {
 /** `outboxDdl` for a name that needs no parsing, and so may have any schema. */
 export function tableDdl(dialect: Dialect, table: TableName, partitioned = false): string[] {
   return dialect === 'postgres' ? postgresDdl(table, partitioned) : [mysqlDdl(table, partitioned)];
+}
+
+/** The same as separate, plain statements, for a migration that runs in one transaction. */
+export function migrationDdl(dialect: Dialect, table: TableName): string[] {
+  if (dialect !== 'postgres') return tableDdl(dialect, table);
+  return [...postgresDdl(table, false, (create) => create), revokePublic(quotedTable(dialect, table))];
 }
 
 /**
@@ -50,7 +56,7 @@ export function restPartition({ schema, name }: TableName): TableName {
  * - `created_at`: the time of the insert, not that of its transaction's beginning, so that a transaction that is open for
  *   days writes where rows are new.
  */
-function postgresDdl(table: TableName, partitioned: boolean): string[] {
+function postgresDdl(table: TableName, partitioned: boolean, wrap = privateTable): string[] {
   const sql = quotedTable('postgres', table);
   const id = partitioned ? 'id uuid not null' : 'id uuid primary key';
   const columns = [
@@ -64,14 +70,14 @@ function postgresDdl(table: TableName, partitioned: boolean): string[] {
   const rest = quotedTable('postgres', restPartition(table));
   if (partitioned)
     return [
-      privateTable(
+      wrap(
         `create table if not exists ${sql} (${columns.join(', ')}, primary key (id, created_at)) partition by range (created_at)`,
         sql,
       ),
-      privateTable(`create table if not exists ${rest} partition of ${sql} default`, rest),
+      wrap(`create table if not exists ${rest} partition of ${sql} default`, rest),
     ];
   return [
-    privateTable(`create table if not exists ${sql} (${columns.join(', ')})`, sql),
+    wrap(`create table if not exists ${sql} (${columns.join(', ')})`, sql),
     // For deleting by age. Partitions are dropped instead.
     `create index if not exists ${quoted('postgres', `${table.name}_created_at`)} on ${sql} (created_at)`,
   ];

@@ -20,12 +20,14 @@ export function doBlock(code: string): string {
 }
 
 /**
- * A statement that takes a table's privileges from PUBLIC, and from the public roles that exist.
+ * A statement that takes a table's privileges from PUBLIC, and from the public roles that exist. It is for migrations, and so
+ * has its semicolons as escapes: some tools split a script at each one, as Prisma does with a driver adapter.
  *
  * @param table quoted
  */
 export function revokePublic(table: string): string {
-  return doBlock(`begin ${revoking(postgresLiteral(table))} end`);
+  const code = `begin ${revoking(postgresLiteral(table))} end`;
+  return `do E'${code.replaceAll(/['\\]/g, '$&$&').replaceAll(';', '\\x3b')}'`;
 }
 
 /**

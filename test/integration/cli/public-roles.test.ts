@@ -3,6 +3,7 @@ import { createOutbox, createPartitions, pgExecutor } from '@strandline/outbox';
 import { waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { revokeAdvice } from '../../../packages/cli/src/init/schema-tools/advice.js';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 import { CONFIG } from '../shared/strandline-command.js';
 import { outboxProject, type OutboxProject } from './outbox-project.js';
@@ -79,6 +80,14 @@ test('a public role that can read every table is not taken for one that dumps th
   expect(
     await project.as(undefined, "select has_table_privilege('anon', 'strandline_outbox', 'select') as reads"),
   ).toEqual([{ reads: false }]);
+});
+
+test('the statement beside a model closes its table', async () => {
+  const { as } = await hosted('modelled');
+  await as('app', 'create table strandline_outbox (id uuid)');
+  expect(await as(undefined, OPEN)).toHaveLength(1);
+  await as('app', revokeAdvice(null).text ?? '');
+  expect(await as(undefined, OPEN)).toEqual([]);
 });
 
 test('no statement leaves a partition open, and a table that exists keeps its grants', async () => {

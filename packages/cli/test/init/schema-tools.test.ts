@@ -99,6 +99,12 @@ describe('the advice', () => {
     expect(textOf(files, MYSQL)).not.toContain('revoke');
   });
 
+  test("Prisma's migration closes the table, and can be split at each semicolon", () => {
+    const { text } =
+      adviceIn(npm('prisma'), POSTGRES, 'new').find(({ why }) => why.includes('keep migrations')) ?? {};
+    expect(text).toMatch(/^create table [^;]*;\screate index [^;]*;\sdo E'[^;]*revoke all [^;]*';$/);
+  });
+
   test("keeps a schema's name inside Alembic's string", () => {
     expect(textOf({ 'alembic.ini': '' }, { ...POSTGRES, schema: '\\ :a"' }, 'new')).toContain(
       String.raw`create table if not exists "\\ \\:a\"\""."strandline_outbox"`,

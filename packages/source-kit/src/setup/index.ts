@@ -55,6 +55,7 @@ export {
   createsOutbox,
   isStandardOutbox,
   OUTBOX_TABLE,
+  outboxMigration,
   outboxTableSteps,
   UNKNOWN_USER,
   withAccess,

@@ -2,12 +2,7 @@
  * A schema tool makes the database fit the application's models, so it drops our tables, with undelivered events and dead
  * letters, unless it has a model for them or is told to leave them. `init` prints what to add, and edits none of the user's files.
  */
-import {
-  createsOutbox,
-  isStandardOutbox,
-  OUTBOX_TABLE,
-  outboxTableSteps,
-} from '@strandline/source-kit/setup';
+import { createsOutbox, isStandardOutbox, OUTBOX_TABLE, outboxMigration } from '@strandline/source-kit/setup';
 import { printableSql, quoteTable, revokePublic } from '@strandline/sql';
 import type { InitPlan } from '../plan.js';
 import { django } from './django.js';
@@ -61,7 +56,7 @@ export function schemaAdvice(project: Project, layout: Layout, outbox: OutboxKin
   if (tools.length === 0) return outbox === 'new' ? [WITHOUT_TOOL] : [];
   // A migration runs in other databases, and a schema on MySQL is the database.
   const schema = layout.flavour === 'postgres' && layout.schema !== 'public' ? layout.schema : null;
-  const statements = outboxTableSteps(layout.flavour, { schema, name: OUTBOX_TABLE }).map(({ text }) => text);
+  const statements = outboxMigration(layout.flavour, { schema, name: OUTBOX_TABLE });
   return tools.flatMap((tool) => {
     const model = outbox === 'other' ? [] : tool.model(layout, project);
     return [
