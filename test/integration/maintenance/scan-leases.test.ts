@@ -77,7 +77,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', (kind) => {
         frozen.open();
         return new Promise(() => undefined);
       });
-      onTestFinished(() => void spy.mockRestore());
+      onTestFinished(() => {
+        spy.mockRestore();
+      });
       const request = {
         ...outbox.request,
         keep: 1_000,

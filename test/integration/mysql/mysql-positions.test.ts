@@ -319,7 +319,7 @@ describe('logins of MySQL', () => {
       user,
       password,
       database: pathname.slice(1),
-      ssl: tls && { rejectUnauthorized: false },
+      ssl: tls ? { rejectUnauthorized: false } : (false as never),
     };
     const [plugin] = await db.pool.query<RowDataPacket[]>(
       'SELECT plugin AS p FROM mysql.user WHERE user = ?',

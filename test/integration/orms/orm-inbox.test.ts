@@ -170,8 +170,10 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       let branch: Promise<unknown> = Promise.resolve();
       const handle = twoSteps((tx) => {
         branch = (async () => {
-          for (; !ended.signal.aborted; await nextTurn())
+          while (!ended.signal.aborted) {
             await Promise.allSettled([(async () => app.pay(tx, event.key, 9))()]);
+            await nextTurn();
+          }
         })();
         throw new Error('no');
       });
