@@ -34,7 +34,9 @@ export function readThrown(thrown: unknown): Thrown {
   const message = withoutBoundValues(read.message, facts);
   if (stack === null) return { ...read, message };
   // A stack keeps the message with which its error was created, and MikroORM appends the driver's stack to its own.
-  const rest = stack.replaceAll(read.message, '');
+  // The usual heading is cut off first, because a search for a long, repetitive message can take seconds.
+  const heading = `${name}: ${read.message}`;
+  const rest = stack.slice(stack.startsWith(heading) ? heading.length : 0).replaceAll(read.message, '');
   if (message === read.message && withoutBoundValues(rest) === rest) return read;
   const frames = rest.split('\n').filter((line) => FRAME.test(line) && !read.message.includes(line));
   return { ...read, message, stack: [`${name}: ${message}`, ...frames].join('\n') };
