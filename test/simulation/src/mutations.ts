@@ -138,8 +138,8 @@ const delivery: readonly Mutation[] = [
   {
     name: 'a parked key waits for an operator after a retryable error',
     file: 'delivery/dead-letters/failure.js',
-    line: '!(isRecoverable || slowRetry.permanent)',
-    becomes: '!slowRetry.permanent',
+    line: 'schedule === null || !isRecoverable',
+    becomes: 'true',
   },
   {
     name: 'a deferred key is never woken',

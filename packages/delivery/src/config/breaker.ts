@@ -10,7 +10,7 @@ export interface BreakerOptions {
   readonly maxProbeDelay?: Duration;
   /**
    * The time after which an open breaker gives up, and the retry policy applies until a call succeeds. It may be `Infinity`.
-   * Default 12 hours. An explicit `retry.attempts` or `retry.maxElapsed` shortens it to the time that those retries would
+   * Default 12 hours. `retry.maxElapsed`, or fewer than 10 `retry.attempts`, shortens it to the time that those retries would
    * take.
    */
   readonly maxOpen?: Duration;
@@ -19,10 +19,11 @@ export interface BreakerOptions {
 export interface BreakerConfig {
   /** Null when the breaker is off. */
   readonly breaker: BreakerPolicy | null;
-  /** The user has set `retry.attempts`, so calls during an outage or under a rate limit count too. */
+  /** `retry.attempts` is below its default. That is a hard limit, so calls during an outage or under a rate limit count too. */
   readonly countsEveryCall: boolean;
 }
 
+export const DEFAULT_ATTEMPTS = 10;
 const DEFAULT_KEYS = 10;
 // Milliseconds.
 const SHORTEST_PROBE_DELAY = 10;
@@ -31,8 +32,6 @@ const MAX_PROBE_DELAY = 1_000;
 const MAX_OPEN = 12 * 3_600_000;
 /** A retry limit that is reached sooner than this leaves no time for a useful pause. */
 const SHORTEST_OPEN = 1_000;
-/** Bounds the sum in `backoffTime`. */
-const SUMMED_RETRIES = 1_000;
 
 export const breakerSchema = z.union(
   [
@@ -46,16 +45,19 @@ export const breakerSchema = z.union(
   'must be true, false or { keys, maxProbeDelay, maxOpen }',
 );
 
-/** Handler calls per second. The least is one a day. */
-export const rateLimitSchema = z.number('must be a number of handler calls per second').min(1 / 86_400);
+/** Handler calls per second. The least is one a day, and no limit is undefined. */
+export const rateLimitSchema = z
+  .preprocess(
+    (rate) => (rate === Infinity ? undefined : rate),
+    z
+      .number('must be a number of handler calls per second')
+      .min(1 / 86_400)
+      .optional(),
+  )
+  .optional();
 
-/** @param explicit the retry options as the user wrote them */
-export function breakerConfig(
-  given: z.output<typeof breakerSchema>,
-  retry: RetryPolicy,
-  explicit: Partial<Pick<RetryPolicy, 'attempts'>> | undefined,
-): BreakerConfig {
-  const countsEveryCall = explicit?.attempts !== undefined && retry.attempts < Infinity;
+export function breakerConfig(given: z.output<typeof breakerSchema>, retry: RetryPolicy): BreakerConfig {
+  const countsEveryCall = retry.attempts < DEFAULT_ATTEMPTS;
   const options = typeof given === 'boolean' ? {} : given;
   const retryTime = Math.min(retry.maxElapsed, countsEveryCall ? backoffTime(retry) : Infinity);
   if (given === false || retryTime < SHORTEST_OPEN) return { breaker: null, countsEveryCall };
@@ -76,9 +78,7 @@ function probeDelay(retryDelay: number, longest: number): number {
 
 /** The longest time that an event spends in backoff before its attempts are used up. */
 function backoffTime(retry: RetryPolicy): number {
-  const retries = retry.attempts - 1;
-  const summed = Math.min(retries, SUMMED_RETRIES);
-  let time = (retries - summed) * delayCeiling(retry, SUMMED_RETRIES);
-  for (let attempt = 1; attempt <= summed; attempt += 1) time += delayCeiling(retry, attempt);
+  let time = 0;
+  for (let attempt = 1; attempt < retry.attempts; attempt += 1) time += delayCeiling(retry, attempt);
   return time;
 }

@@ -51,6 +51,8 @@ interface BuiltConfig {
   readonly code: UserCode;
   readonly origin: CallOrigin;
   readonly mistakes: Mistakes;
+  /** Set in the copy of the config that reads only the rows of a repair. No other key will come to show that a waiting one is no outage. */
+  readonly isRepairOnly?: boolean;
   /** Set in the copy of the config that runs a replay. */
   readonly replayRun?: ReplayRun | null;
   /** Set in the same copy. */

@@ -49,8 +49,8 @@ export const groupsSchema = z.strictObject(
       ],
       "must be { header }, { column }, { payload }, 'table' or a synchronous function",
     ),
-    concurrency: z.number().int().positive().default(Infinity),
-    rateLimit: rateLimitSchema.optional(),
+    concurrency: z.union([z.number().int().positive(), z.literal(Infinity)]).default(Infinity),
+    rateLimit: rateLimitSchema,
   },
   {
     error: ({ code }) => (code === 'invalid_type' ? "must be like { by: { header: 'tenant' } }" : undefined),

@@ -56,9 +56,8 @@ export interface ParkingOptions {
   /** How often to poll for released keys. Default 1 s. */
   readonly poll: Duration;
   /**
-   * Keys that are out of retries are tried again after `initialDelay`, doubling up to `maxDelay`; null for never. A schedule
-   * that is set here also releases keys parked by permanent errors. Default: 30 s to 15 min for retryable errors, unless
-   * `onFailure`, `retry.attempts` or `retry.maxElapsed` is set.
+   * A key that a retryable error has parked is tried again after `initialDelay`, doubling up to `maxDelay`; null for never.
+   * After a permanent error, and with `onFailure: 'halt'`, a key waits for an operator. Default: from 30 s up to 15 min.
    */
   readonly schedule: { readonly initialDelay: Duration; readonly maxDelay: Duration } | null;
   /**
@@ -143,12 +142,12 @@ interface CommonOptions {
    * The policy for an event that is out of retries.
    *
    * - `park`: it and the later events of its key wait in the dead-letter table,
-   * in order, until the key is released.
+   * in order, until `parking.schedule` or an operator releases the key.
    * - `skip`: only this event goes to the dead-letter table, and the key continues.
    * - `halt`: the key stops and holds back the offset, until `control.retry`
    * or a restart.
    *
-   * If unset, keys are also retried according to `parking.schedule`. Default: `park` with `deadLetters`, otherwise `halt`.
+   * Default: `park` with `deadLetters`, otherwise `halt`.
    */
   readonly onFailure?: FailurePolicy;
   /**
@@ -168,12 +167,11 @@ interface CommonOptions {
    * `status().stuckTurns` meanwhile; other keys continue. Default: 60 s with `defaults`, otherwise no limit.
    */
   readonly handlerTimeout?: Duration;
-  /** The most events of one key in the window. Default: the whole window. */
+  /** The most events of one key in the window. A limit replaces the automatic overflow of slow, failing and held keys. Default: no limit. */
   readonly maxPerKey?: number;
   /**
    * The behaviour at `maxPerKey`. `pause` (default) stops reading the log until the key has fewer events. `park` stores its
-   * further events in the dead-letter table and handles them from there in order, so other keys continue. With `deadLetters`,
-   * slow, failing and held keys overflow automatically, unless `maxPerKey` or `'pause'` is set.
+   * further events in the dead-letter table and handles them from there in order, so other keys continue.
    */
   readonly overflow?: 'pause' | 'park';
   /** The limit on unsettled events in memory. At the limit, reading pauses and `status().paused` says why. */
@@ -188,7 +186,7 @@ interface CommonOptions {
    * 100 ms.
    */
   readonly commitInterval?: Duration;
-  /** How long shutdown waits for running handlers before it aborts `ctx.signal`. Default 30 s, and 5 s for calls that are known to hang. */
+  /** How long shutdown waits for running handlers before it aborts `ctx.signal`. Calls that are known to hang get 5 s. Default 30 s. */
   readonly drainTimeout?: Duration;
   /**
    * Clears the projection of `start.key`, or of all keys if that is undefined. It is awaited before the first event of a

@@ -4,13 +4,18 @@ import {
   type Logger,
   type OffsetStore,
   type PartitionedSource,
-  type RetryPolicy,
   type Source,
 } from '@strandline/core';
 import { duration, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { batchConcurrency, batchSchema } from './batch.js';
-import { breakerConfig, breakerSchema, rateLimitSchema, type BreakerConfig } from './breaker.js';
+import {
+  breakerConfig,
+  breakerSchema,
+  DEFAULT_ATTEMPTS,
+  rateLimitSchema,
+  type BreakerConfig,
+} from './breaker.js';
 import { DEFAULT_SETS } from './defaults.js';
 import { filterSchema } from './filter.js';
 import { groupsSchema } from './groups.js';
@@ -22,8 +27,8 @@ import type {
   LoadHandlers,
   LoadingPipelineOptions,
 } from './options.js';
+import { parkingSchema } from './parking.js';
 import { pruneSchema } from './prune.js';
-import { recoveryOf, type RecoveryConfig } from './recovery.js';
 import { startFromSchema } from './start-from.js';
 import { threadsSchema } from './threads.js';
 import { MAX_TIMEOUT, validated } from './validation.js';
@@ -31,49 +36,22 @@ import { MAX_TIMEOUT, validated } from './validation.js';
 const milliseconds = z.number().min(0).max(MAX_TIMEOUT);
 const count = z.number().int().positive();
 
-const DEFAULT_RETRY: RetryPolicy = Object.freeze({
-  attempts: 10,
-  maxElapsed: Infinity,
-  initialDelay: 100,
-  maxDelay: 30_000,
-  factor: 2,
-  jitter: 'full',
-});
-
 const retrySchema = z.strictObject({
   // z.number() rejects Infinity, which means "no limit" here.
-  attempts: z.union([count, z.literal(Infinity)]).default(DEFAULT_RETRY.attempts),
-  maxElapsed: duration(z.union([milliseconds, z.literal(Infinity)])).default(DEFAULT_RETRY.maxElapsed),
-  initialDelay: duration(milliseconds).default(DEFAULT_RETRY.initialDelay),
-  maxDelay: duration(milliseconds).default(DEFAULT_RETRY.maxDelay),
-  factor: z.number().min(1).max(100).default(DEFAULT_RETRY.factor),
-  jitter: z.enum(['full', 'none']).default(DEFAULT_RETRY.jitter),
+  attempts: z.union([count, z.literal(Infinity)]).default(DEFAULT_ATTEMPTS),
+  maxElapsed: duration(z.union([milliseconds, z.literal(Infinity)])).default(Infinity),
+  initialDelay: duration(milliseconds).default(100),
+  maxDelay: duration(milliseconds).default(30_000),
+  factor: z.number().min(1).max(100).default(2),
+  jitter: z.enum(['full', 'none']).default('full'),
   retryable: z
     .custom<(error: unknown) => boolean>((value) => typeof value === 'function', 'must be a function')
     .optional(),
 });
 
-const DEFAULT_PARKING = Object.freeze({
-  limits: { perKey: 100_000, inAll: 1_000_000 },
-  poll: 1_000,
-  schedule: null,
-  concurrency: 4,
-});
-
 /** The default and the maximum number of keys that run at once. */
 const DEFAULT_CONCURRENCY = 32;
 const MAX_CONCURRENCY = 100_000;
-
-const parkingSchema = z.strictObject({
-  limits: z.strictObject({ perKey: count, inAll: count }).default(DEFAULT_PARKING.limits),
-  poll: duration(milliseconds.min(10)).default(DEFAULT_PARKING.poll),
-  schedule: z
-    .strictObject({ initialDelay: duration(milliseconds.min(1)), maxDelay: duration(milliseconds.min(1)) })
-    .nullable()
-    .default(DEFAULT_PARKING.schedule),
-  concurrency: count.max(1_000).default(DEFAULT_PARKING.concurrency),
-  acceptKeyMapping: z.string().optional(),
-});
 
 /** The name of a pipeline or a replay. Both are used as the name of an offset. */
 export const pipelineName = z
@@ -86,8 +64,6 @@ const moduleOrFunction = z.custom<Handler | URL>(
   (value) => typeof value === 'function' || value instanceof URL,
   'must be a function, or with threads the URL of a module',
 );
-
-const DEFAULT_WINDOW = { events: 10_000, bytes: 64 * 1024 * 1024 };
 
 const schema = z
   .strictObject({
@@ -105,9 +81,9 @@ const schema = z
       'must be an offset store, such as redisOffsets({ … }) or fileOffsets({ … })',
     ),
     concurrency: count.max(MAX_CONCURRENCY).optional(),
-    retry: retrySchema.default(DEFAULT_RETRY),
+    retry: retrySchema.prefault({}),
     breaker: breakerSchema.default(true),
-    rateLimit: rateLimitSchema.optional(),
+    rateLimit: rateLimitSchema,
     groups: groupsSchema.optional(),
     onFailure: z.enum(['park', 'halt', 'skip']).optional(),
     deadLetters: z
@@ -116,16 +92,16 @@ const schema = z
         'must be a dead-letter store, such as deadLetters({ … })',
       )
       .optional(),
-    parking: parkingSchema.default(DEFAULT_PARKING),
+    parking: parkingSchema.prefault({}),
     handlerTimeout: duration(z.union([milliseconds.min(1), z.literal(Infinity)])).default(Infinity),
     maxPerKey: z.union([count, z.literal(Infinity)]).default(Infinity),
     overflow: z.enum(['pause', 'park']).default('pause'),
     window: z
       .strictObject({
-        events: count.max(10_000_000).default(DEFAULT_WINDOW.events),
-        bytes: size(count).default(DEFAULT_WINDOW.bytes),
+        events: count.max(10_000_000).default(10_000),
+        bytes: size(count).default(64 * 1024 * 1024),
       })
-      .default(DEFAULT_WINDOW),
+      .prefault({}),
     commitInterval: duration(milliseconds).default(100),
     drainTimeout: duration(milliseconds).default(30_000),
     log: z
@@ -243,24 +219,30 @@ export function handlerProblem(handler: Handler | URL, isThreaded: boolean): str
 }
 
 export type ParsedOptions = Omit<z.output<typeof schema>, 'breaker'> &
-  BreakerConfig & { concurrency: number; onFailure: FailurePolicy; recovery: RecoveryConfig };
+  BreakerConfig & { concurrency: number; onFailure: FailurePolicy };
 
 /** Validates options and fills in defaults. It constructs nothing. Throws `PIPELINE_CONFIG`. */
 export function parseOptions(options: AnyPipelineOptions | LoadingPipelineOptions): ParsedOptions {
   const remedy = 'Correct the options of definePipeline({ … }).';
-  const parsed = validated(schema, options, 'pipeline', 'PIPELINE_CONFIG', remedy);
+  return withDerived(validated(schema, options, 'pipeline', 'PIPELINE_CONFIG', remedy));
+}
+
+/** Fills in what depends on other options. It sees only parsed values, so it cannot tell a default from the same value written out. */
+function withDerived(parsed: z.output<typeof schema>): ParsedOptions {
+  const onFailure = parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park');
   // Keys are hashed to threads, so with a low concurrency some threads would be idle.
   const defaultConcurrency = DEFAULT_CONCURRENCY * (parsed.threads?.count ?? 1);
   return {
     ...parsed,
-    ...breakerConfig(parsed.breaker, parsed.retry, options.retry),
-    recovery: recoveryOf(options, parsed.parking.schedule),
+    ...breakerConfig(parsed.breaker, parsed.retry),
+    // With `halt` a key waits for an operator, also if it was parked because its event had overflowed.
+    parking: onFailure === 'halt' ? { ...parsed.parking, schedule: null } : parsed.parking,
     concurrency:
       parsed.concurrency ??
       batchConcurrency(parsed.batch, parsed.threads?.count) ??
       ownConcurrency(parsed.handle) ??
       defaultConcurrency,
-    onFailure: parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park'),
+    onFailure,
   };
 }
 

@@ -15,7 +15,7 @@ import {
   type Strand,
 } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import { slowRetryDelay } from '../config/recovery.js';
+import { slowRetryDelay } from '../config/parking.js';
 import { parkedError } from '../support/undeliverable.js';
 import { mayRecover } from '../engine/refusals.js';
 import type { StoredKey } from './stored-keys.js';
@@ -102,14 +102,13 @@ export function joinFailures(earlier: Failure | null, later: Failure): Failure {
  * for an operator. That time is stored and survives a restart; only the doubling of the delay starts again.
  */
 export function scheduleRetry(
-  { recovery, retry }: PipelineConfig,
+  { parking: { schedule }, retry }: PipelineConfig,
   stored: StoredKey,
   error: unknown,
 ): string | null {
-  const { slowRetry } = recovery;
   const isRecoverable = mayRecover(retry, error);
   stored.isPoison ||= isRecoverable;
-  if (slowRetry === null || !(isRecoverable || slowRetry.permanent)) return null;
+  if (schedule === null || !isRecoverable) return null;
   stored.failedRounds += 1;
-  return new Date(Date.now() + slowRetryDelay(slowRetry, stored.failedRounds - 1)).toISOString();
+  return new Date(Date.now() + slowRetryDelay(schedule, stored.failedRounds - 1)).toISOString();
 }

@@ -48,12 +48,16 @@ export class Isolation {
   readonly #parts: IsolationParts;
   readonly #slowKeys: SlowKeys;
   readonly #waitingKeys: WaitingKeys;
+  /** With `maxPerKey`, the option `overflow` decides instead. A store that cannot skip a stored event would turn `skip` into `park`. */
+  readonly #isOn: boolean;
   #headsAt = 0;
   #settledBeforeOutage = 0;
 
   constructor(context: SessionContext, parts: IsolationParts) {
     this.#context = context;
     this.#parts = parts;
+    const { maxPerKey, onFailure, deadLetters } = context.config;
+    this.#isOn = maxPerKey === Infinity && (onFailure !== 'skip' || deadLetters?.skipFailed !== undefined);
     this.#slowKeys = new SlowKeys(context);
     this.#waitingKeys = new WaitingKeys(context, parts.isHeldForWork);
   }
@@ -61,14 +65,14 @@ export class Isolation {
   /** False if overflow is not automatic, or the table has no room for it. */
   get canOverflow(): boolean {
     const isFull = performance.now() < this.#headsAt || this.#parts.followers.fullKeys.length > 0;
-    return this.#context.config.recovery.isolates && !isFull;
+    return this.#isOn && !isFull;
   }
 
   /** To be called every `CHECK_INTERVAL`. */
   check(): void {
     const { executor, config, gate } = this.#context;
     const { progress, strands, slots } = executor;
-    if (!config.recovery.isolates) return;
+    if (!this.#isOn) return;
     const overdue = this.#mayReleaseLog() ? this.#waitingKeys.check() : [];
     if (this.#parts.table.available) this.#releaseLog(overdue);
     if (gate.outageFor === 0) this.#settledBeforeOutage = progress.settled;

@@ -30,10 +30,10 @@ export class PageBudget {
   /** The limit of a store's page is assumed until smaller pages have been seen. */
   #largestPage = PAGE_BYTES;
 
-  constructor({ batch, concurrency, recovery, window }: PipelineConfig) {
+  constructor({ batch, concurrency, parking, window }: PipelineConfig) {
     const keys = batch?.across === undefined ? KEYS : KEYS_IN_BATCHES;
     this.#maxPage = Math.min(MAX_PAGE, Math.max(PAGE, batch?.max ?? 1));
-    this.#maxKeys = Math.max(keys, 2 * (recovery.storedConcurrency ?? concurrency));
+    this.#maxKeys = Math.max(keys, 2 * (parking.concurrency ?? concurrency));
     this.#window = window;
   }
 

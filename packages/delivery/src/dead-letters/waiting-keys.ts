@@ -56,8 +56,7 @@ export class WaitingKeys {
     const { config, executor, gate } = this.#context;
     const { progress, strands } = executor;
     this.#now += CHECK_INTERVAL;
-    if (gate.lastSuccess !== this.#lastSuccess || config.recovery.isRepairOnly === true)
-      this.#flowedAt = this.#now;
+    if (gate.lastSuccess !== this.#lastSuccess || config.isRepairOnly === true) this.#flowedAt = this.#now;
     this.#lastSuccess = gate.lastSuccess;
     // While the watermark moves, a check costs no scan.
     const oldest = progress.oldest?.position;

@@ -111,8 +111,8 @@ export class CallGate {
    * it. Null if its key is retried for ever.
    */
   get givesUp(): 'always' | 'outside outages' | null {
-    const { recovery, onFailure, retry, countsEveryCall } = this.#config;
-    if (recovery.slowRetry !== null && onFailure !== 'skip') return null;
+    const { parking, onFailure, retry, countsEveryCall } = this.#config;
+    if (parking.schedule !== null && onFailure !== 'skip') return null;
     if (countsEveryCall || retry.maxElapsed < Infinity) return 'always';
     return retry.attempts < Infinity ? 'outside outages' : null;
   }

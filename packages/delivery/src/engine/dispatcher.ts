@@ -75,7 +75,7 @@ export class Dispatcher {
   pump(): void {
     if (!this.#yielded) this.#startCalls();
     this.#context.shared?.permits.serve();
-    this.#context.shared?.releases.serve();
+    this.#context.shared?.releases?.serve();
     this.gate.serve();
   }
 

@@ -1,5 +1,5 @@
 import type { Strand } from '@strandline/core';
-import { slowRetryDelay } from '../config/recovery.js';
+import { slowRetryDelay } from '../config/parking.js';
 import { problemWarning } from '../support/warnings.js';
 import { failureFields } from './failures.js';
 import { mayRecover } from './refusals.js';
@@ -13,7 +13,7 @@ interface Halt {
   readonly dueAt: number;
 }
 
-/** The `halt` failure policy. A key halted by a retryable error is tried again on the slow schedule, if there is one. */
+/** Keys that stop in memory: by the `halt` policy, or because they cannot be parked. After a retryable error, the latter follow `parking.schedule`. */
 export class HaltedKeys {
   readonly #context: SessionContext;
   /** By head, so that the next event of a key starts at the shortest delay. */
@@ -69,13 +69,13 @@ export class HaltedKeys {
 
   /** Returns the delay in milliseconds, or null if the key waits for an operator. */
   #schedule(strand: Strand, error: unknown, resume: () => void): number | null {
-    const { recovery, retry } = this.#context.config;
+    const { parking, retry } = this.#context.config;
     const { head } = strand;
     const earlier = this.#halts.get(head);
     if (earlier !== undefined) this.#cancel(earlier.timer);
-    if (recovery.slowRetry?.halted !== true || this.#stopped || !mayRecover(retry, error)) return null;
+    if (parking.schedule === null || this.#stopped || !mayRecover(retry, error)) return null;
     const rounds = earlier === undefined ? 0 : earlier.rounds + 1;
-    const delay = slowRetryDelay(recovery.slowRetry, rounds);
+    const delay = slowRetryDelay(parking.schedule, rounds);
     const timer = setTimeout(() => {
       this.#cancel(timer);
       resume();

@@ -51,15 +51,16 @@ export interface SharedLimits {
   /** All partitions call the same destination, so they have one circuit breaker. */
   readonly calls: CallQueue;
   /** Handler calls for dead letters, if `parking.concurrency` is set. */
-  readonly releases: Permits;
+  readonly releases: Permits | undefined;
 }
 
 export function sharedLimits(config: PipelineConfig, log: Logger): SharedLimits {
+  const { concurrency } = config.parking;
   return {
     permits: new Permits(config.concurrency),
     window: new SharedWindow(config.window),
     calls: callQueue(config, log),
-    releases: new Permits(config.parking.concurrency),
+    releases: concurrency === undefined ? undefined : new Permits(concurrency),
   };
 }
 
@@ -125,7 +126,7 @@ export class SessionContext {
     this.erased = options.erased;
     this.expectsFailure = options.expectsFailure;
     const waiter = { wake: signals.dispatch };
-    const { storedConcurrency } = config.recovery;
+    const storedConcurrency = config.parking.concurrency;
     // A rate limit counts calls, so it would let many times as many events through.
     const isLimited = (config.rateLimit ?? config.groups?.rateLimit) !== undefined;
     const sharing = isLimited ? null : sharingOf(options.userHandler ?? config.code.current?.handle);
@@ -135,9 +136,12 @@ export class SessionContext {
       concurrency: config.concurrency,
       shared: shared && { permits: shared.permits, waiter },
       stored:
-        storedConcurrency === null
+        storedConcurrency === undefined
           ? undefined
-          : { concurrency: storedConcurrency, shared: shared && { permits: shared.releases, waiter } },
+          : {
+              concurrency: storedConcurrency,
+              shared: shared?.releases && { permits: shared.releases, waiter },
+            },
       ...batchLimits(config, sharing, stream),
       groups: config.groups,
       retry: config.retry,

@@ -9,6 +9,7 @@ import type { SessionContext } from '../engine/session-context.js';
  * - a call that has exceeded `handlerTimeout`, and so was told to give up;
  * - a call that began while the destination's calls were timing out, once that has opened the circuit breaker;
  * - without a `handlerTimeout`, a call that was reported as hung before the stop, unless calls of such an age have succeeded.
+ *   It must also have run for `drainTimeout` by then: a user who allows five minutes expects healthy calls of that length.
  *   One that is reported only during the drain may be merely slow, and keeps its time.
  */
 export class HangingCalls {
@@ -27,7 +28,8 @@ export class HangingCalls {
   stopped(): void {
     if (this.#hungAtStop !== null) return;
     const calls = [...this.#inFlight.calls()];
-    const longAgo = Date.now() - 2 * this.#inFlight.slowestSuccess;
+    const longAgo =
+      Date.now() - Math.max(this.#context.config.drainTimeout, 2 * this.#inFlight.slowestSuccess);
     const hung = calls.filter(({ isOverdue, startedAt }) => isOverdue === true && startedAt < longAgo);
     this.#hungAtStop = new Set(hung.map(({ context }) => context));
     for (const { context, stuck } of calls) if (stuck) this.#aborted.add(context);

@@ -18,7 +18,7 @@ import type { OffsetKeeper } from './offset-keeper.js';
 
 /** Milliseconds that handlers get after their signal is aborted. */
 const ABORT_GRACE = 5_000;
-/** Milliseconds for which a drain awaits the calls that are known to hang, unless `drainTimeout` is set. */
+/** Milliseconds for which a drain awaits the calls that are known to hang. */
 const HANGING_GRACE = 5_000;
 const NOT_ENDED = 'handlers did not end in time; their events will be delivered again';
 
@@ -146,7 +146,7 @@ export class Shutdown {
       if (this.#hanging.check()) onlyHanging.resolve();
     };
     // It repeats, because a call's or a group's first timeout may come during the drain.
-    const timer = config.recovery.abortsHanging ? setInterval(check, HANGING_GRACE) : undefined;
+    const timer = setInterval(check, HANGING_GRACE);
     const end = Promise.race([idle.then(() => 'ended'), onlyHanging.promise]);
     const isInTime = await within(config.drainTimeout, end).finally(() => {
       clearInterval(timer);

@@ -26,8 +26,7 @@ export function* groupProblems(groups: Groups, withNames: boolean, givesUp: bool
       'GROUPS_STARVING',
       'waiting groups fill the window and cannot overflow: no event of another group is read',
       {
-        action:
-          'Let them overflow: that needs deadLetters, room within parking.limits, and maxPerKey and overflow unset',
+        action: 'Let them overflow: that needs deadLetters, room within parking.limits, and no maxPerKey',
       },
     );
   if (throttled > 0)

@@ -208,7 +208,7 @@ export const PROBLEMS = {
   LOG_RETAINED: [
     'warning',
     'A held, deferred or retrying key has held back the offset for a minute, and has not [overflowed](../guides/failures.md#slow-keys). Postgres keeps its WAL meanwhile, and MySQL may expire the binlog that a restart needs.',
-    "End the key's wait before the log fills the disk or expires: release its hold, or retry, park or skip it in the console. Keys overflow by themselves only with deadLetters, room within parking.limits, neither maxPerKey nor overflow: 'pause', and, unless they are held, while other keys succeed",
+    "End the key's wait before the log fills the disk or expires: release its hold, or retry, park or skip it in the console. Keys overflow by themselves only with deadLetters, room within parking.limits, no maxPerKey, and, unless they are held, while other keys succeed",
   ],
   DEAD_LETTERS_UNREACHABLE: ['warning', 'The owner cannot use the dead-letter table.', 'Check its database'],
   SQL_STORE_UNWRITABLE: [

@@ -66,7 +66,7 @@ export async function deliverRepair(
       ...config,
       prune: undefined,
       onGap: 'stop',
-      recovery: { ...config.recovery, isRepairOnly: true },
+      isRepairOnly: true,
     },
     log,
     lifecycle,
