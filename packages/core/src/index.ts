@@ -119,7 +119,7 @@ export type {
   ReplayRun,
   RetryAfterOptions,
 } from './handler/handler-context.js';
-export { IS_GUARDED, type HandlerDiagnosisRequest, type HandlerParts } from './handler/handler-parts.js';
+export type { HandlerDiagnosisRequest, HandlerParts } from './handler/handler-parts.js';
 export type {
   DiscardedEvent,
   EntryPlace,
@@ -283,6 +283,8 @@ export { SENDS_EVENTS, sendsEvents, type ReplayNotes } from './handler/replay-no
 export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './handler/inbox-needs.js';
 export {
   databaseOf,
+  needsStore,
+  WITHOUT_STORE,
   defaultsOf,
   schemaOf,
   SOURCE_DATABASE,

@@ -2,7 +2,7 @@ import { invariant, RateLimiter, type Source } from '@strandline/core';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from './config/config.js';
-import { isGuarded, withDefaults } from './config/defaults.js';
+import { withDefaults } from './config/defaults.js';
 import { PipelineFilter } from './config/filter.js';
 import { groupsConfig } from './config/groups.js';
 import type { AnyPipelineOptions, Handler, LoadingPipelineOptions } from './config/options.js';
@@ -56,10 +56,7 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     offsets: parsed.offsets,
     deadLetters,
   };
-  const ports =
-    parsed.defaults === undefined
-      ? parts
-      : inEnvironment(parsed.name, parts, options.deadLetters === undefined, isGuarded(options));
+  const ports = inEnvironment(parsed.name, parts, options.deadLetters === undefined);
   return Object.freeze({
     ...parsed,
     ...ports,

@@ -9,7 +9,6 @@ export {
   relationTo,
 } from './checkpoint/log-relation.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
-export { unknownLetters } from './checkpoint/waiting-letters.js';
 export {
   askSource,
   checkpointsOf,
@@ -234,7 +233,6 @@ export { enforce, judge, type Readers } from './identity/judge.js';
 export { firstStartReaders } from './identity/read-first-start.js';
 export { separatingCopy } from './identity/rules/physical-copy.js';
 export { RETIRE } from './identity/rules/pruning.js';
-export { isGuarded, PROTECTIONS } from './config/defaults.js';
 export { payloadViewOf } from './commands/keys.js';
 export { letterRecord, type LetterRecord } from './commands/letter-record.js';
 export { detailsOf, sortInstances, type Instance, type Instances } from './status/instances.js';

@@ -9,7 +9,6 @@ import { resolveKey } from './commands/resolve-key.js';
 import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
 import type { PipelineConfig } from './config/config.js';
 import { IdentityGuard } from './identity/guard.js';
-import { isGuarded } from './config/defaults.js';
 import { releaseFinally } from './checkpoint/final-release.js';
 import { closeHandlers } from './engine/handlers.js';
 import { StateRouter } from './state/state-router.js';
@@ -160,8 +159,7 @@ export class LivePipeline {
     await this.#lifecycle.start(async () => {
       this.#config.origin.capture();
       startedPipelines().add(this.#context);
-      const mayBeRefused = this.source.urlDatabase !== undefined || isGuarded(this.#config);
-      if (mayBeRefused && !(await this.#mayStart())) return;
+      if (!(await this.#mayStart())) return;
       this.#state.start();
       this.#reporter.start();
       this.starting();

@@ -168,7 +168,6 @@ export {
   startOrAbandon,
   letterRecord,
   payloadViewOf,
-  PROTECTIONS,
   shellWord,
   sortInstances,
   type DeadLetterQuery,
@@ -178,7 +177,6 @@ export {
 } from '@strandline/delivery';
 export { recordSetup, type RecordedSetup } from '@strandline/recovery';
 export { stringifyJson } from '@strandline/outbox';
-export { isGuarded } from '@strandline/delivery';
 export { isRefusedLogin } from './operations/start-refusal.js';
 // For testPipeline. They are not public.
 export { markAsBacklog, overlay } from '@strandline/delivery';

@@ -65,13 +65,8 @@ import { explainStreamFailure } from './stream/stream-errors.js';
 import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/whose-offset.js';
-import { explainRefusal, mayHaveLostDefaults } from './stream/refused-start.js';
-import {
-  chooseSlot,
-  identifyDatabase,
-  readRunningServer,
-  refuseSecondSlot,
-} from './continuity/environment.js';
+import { explainRefusal } from './stream/refused-start.js';
+import { chooseSlot, identifyDatabase, readRunningServer } from './continuity/environment.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
 import { isFailoverUnproven, onNewSession, relateLog } from './continuity/relate.js';
@@ -91,7 +86,7 @@ export class PostgresSource implements Source {
   readonly #config: PostgresConfig;
   /** The version of the server that was last opened. */
   #version = 0;
-  /** With `defaults`: the slots that are known, by pipeline. `startFrom` also reads the log of another. */
+  /** The slots that are known, by pipeline. `startFrom` also reads the log of another. */
   readonly #slots = new Map<string, string>();
 
   constructor(config: PostgresConfig) {
@@ -182,7 +177,7 @@ export class PostgresSource implements Source {
   }
 
   async compareIdentity(asked: IdentityRequest): Promise<IdentityMismatch | null> {
-    // Only the server can choose the slot under `defaults`.
+    // Only the server can choose the slot.
     const slot = asked.connect ? undefined : asked.saved.identity['slot'];
     return this.#asObserver(asked, (request) => compareIdentity(request, asked), slot);
   }
@@ -259,7 +254,7 @@ export class PostgresSource implements Source {
   /**
    * Runs an operation beside the owner, with `create: false` so that it creates no publication or slot.
    *
-   * @param presumed stands in for a slot that `defaults` has yet to choose
+   * @param presumed stands in for a slot that has yet to be chosen
    */
   async #asObserver<T>(
     open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>,
@@ -305,8 +300,6 @@ export class PostgresSource implements Source {
     let live: LiveLog | null = null;
     let start: StartingPoint | null = null;
     try {
-      if (saved === null && session.slot === null && mayHaveLostDefaults(this.#config))
-        await refuseSecondSlot(session.sql, open.pipeline);
       if (
         session.slot?.reader !== null &&
         (await findForeignHolder(session.sql, request.slot, request.connector, open.pipeline)) !== null

@@ -126,6 +126,8 @@ async function createReader(
     // The table does not exist yet, and only a grant that includes CREATE may name such a table.
     `GRANT CREATE, SELECT ON ${database}.outbox TO ${account}`,
     `REVOKE CREATE ON ${database}.outbox FROM ${account}`,
+    `CREATE DATABASE strandline_${database}`,
+    `GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON strandline_${database}.* TO ${account}`,
     ...(kind === 'mysql'
       ? [`GRANT XA_RECOVER_ADMIN ON *.* TO ${account}`, `GRANT LOCK TABLES ON ${database}.* TO ${account}`]
       : []),

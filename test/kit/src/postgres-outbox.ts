@@ -16,7 +16,7 @@ export interface OutboxSource {
   };
 }
 
-/** Makes the table `outbox`, with the publication and the role that `strandline init` creates. The source uses that role. */
+/** Makes the table `outbox`, with the publication, the role and the schema that `strandline setup` creates. The source uses that role. */
 export async function createOutbox(db: TestDatabase): Promise<OutboxSource> {
   await createOutboxTable(db);
   const role = readerOf(db.name);
@@ -24,6 +24,8 @@ export async function createOutbox(db: TestDatabase): Promise<OutboxSource> {
   await db.pool.query(
     `CREATE ROLE ${role} LOGIN REPLICATION PASSWORD ${password};
      GRANT SELECT ON outbox TO ${role};
+     CREATE SCHEMA IF NOT EXISTS strandline;
+     GRANT USAGE, CREATE ON SCHEMA strandline TO ${role};
      CREATE PUBLICATION ${db.publication()} FOR TABLE outbox WITH (publish = 'insert', publish_via_partition_root = true)`,
   );
   return outboxSource(db, asReader(db.url));

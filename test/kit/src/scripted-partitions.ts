@@ -16,6 +16,7 @@ import {
   type SourceIdentity,
   type SourceStatus,
   type SourceStream,
+  WITHOUT_STORE,
 } from '@strandline/core';
 
 /** A position is `partition:number`, counted from 1, so `3:0` is the start of partition 3. */
@@ -113,6 +114,7 @@ export function scriptedEvent(partition: number, n: number, key: string): Outbox
 
 /** One process of the group, as a source. */
 export class ScriptedMember implements PartitionedSource {
+  readonly [WITHOUT_STORE] = true;
   readonly name = 'scripted';
   /** The partitions that it is assigned on joining. */
   first: readonly number[] = [];

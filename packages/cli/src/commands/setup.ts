@@ -1,6 +1,6 @@
 import { amendInvocation } from '@strandline/core/remedy';
 import path from 'node:path';
-import { internalsOf, isGuarded, type Pipeline } from '@strandline/pipeline';
+import type { Pipeline } from '@strandline/pipeline';
 import { SetupError } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
@@ -40,8 +40,8 @@ const HELP = `
 Creates what the pipelines of the config need in one database: the role, the publication, the SQL store and the grants, including
 an inbox's. It then runs the checks of a start and of doctor. It is safe to run again, and never writes a config or changes a password.
 
-It also draws the starting line of a new pipeline, whose first start delivers every row that commits after the set-up. That takes an
-empty outbox, or defaults: '0.7'. A repeated set-up does not move the line.
+It also draws the starting line of a new pipeline, whose first start delivers every row that commits after the set-up.
+A repeated set-up does not move the line.
 
 The role and its password are those in STRANDLINE_DATABASE_URL. If that is not set, they come from the env file, or are
 generated and saved there. The file's other variables are used only if it is not another database's file.
@@ -54,10 +54,9 @@ lose, and whether it could continue, and then draws a new line. After a restore 
 table. It discards nothing, and moves no line. Do not use it if production has moved here.
 
 Exit codes:
-  0    the database fits the config, and the pipelines with defaults: '0.7' will start; for the others, see the last line
-  1    the server is unreachable or refused a statement, a manual step remains, or a check of the database fails;
-       with defaults: '0.7', also if higher limits await a restart, or if a start would stop,
-       or cannot be checked because Redis is down or the password unknown
+  0    the database fits the config, and the pipelines will start
+  1    the server is unreachable or refused a statement, a manual step remains, higher limits await a restart,
+       or a start would stop, or cannot be checked because Redis is down or the password unknown
   2    invalid arguments or config
 `;
 
@@ -173,10 +172,10 @@ async function run(
       setup.refusals.has(name) ||
       failures.some(({ pipeline, findings }) => pipeline === name && findings.some(stopsStart)),
   );
-  const succeeds = fits && !stopped.some((one) => isGuarded(internalsOf(one)?.options ?? {}));
+  const succeeds = fits && stopped.length === 0;
   const report = {
     ...applied,
-    complete: succeeds && !awaitsRestart,
+    complete: succeeds,
     notes: [...loginNotes, ...applied.notes, ...machineNotes(failures)],
   };
   const names = stopped.map(({ name }) => name).join(', ');

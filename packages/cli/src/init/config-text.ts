@@ -77,37 +77,15 @@ export function configText(request: ConfigRequest): string {
       `${NAME_COMMENT}${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.`,
     ),
     option('name', choice.name),
-    ...(choice.deadLetters ? DEFAULTS : []),
     BLANK,
     option('source', component(source, source, sourceOptions)),
     BLANK,
     ...offsetsLines(request),
-    ...(choice.deadLetters ? storeLines(request, source, url) : withoutDefaults(isYaml)),
+    ...storeLines(request, source, url),
     ...pruneLines(request),
     ...gapLines(request),
     ...handleLines(request),
   ]);
-}
-
-const DEFAULTS = [
-  comment(
-    "Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.",
-  ),
-  option('defaults', '0.7'),
-];
-
-function withoutDefaults(isYaml: boolean): Line[] {
-  return [
-    comment('Without deadLetters, an event that keeps failing halts its key and holds back the log.'),
-    comment(
-      `After this many milliseconds ${isYaml ? 'a call is aborted, and' : 'ctx.signal aborts, and the call'} no longer counts against the concurrency limit.`,
-    ),
-    option('handlerTimeout', 60_000),
-    comment(
-      `An event fails if its handler has plainly not done its work${isYaml ? '' : ', as when it returns an error instead of throwing it'}.`,
-    ),
-    option('onMistake', 'fail'),
-  ];
 }
 
 function outboxOption(request: ConfigRequest, format: ConfigFormat): Line {
@@ -176,8 +154,8 @@ const STARTS: Readonly<Record<Choice['start'], string>> = {
   earliest: 'The first start begins at the oldest binlog that the server still has.',
 };
 
-function startLines({ flavour, hasStart = false, choice: { start, deadLetters } }: ConfigRequest): Line[] {
-  if (deadLetters && start === 'now' && !hasStart) return [];
+function startLines({ flavour, hasStart = false, choice: { start } }: ConfigRequest): Line[] {
+  if (start === 'now' && !hasStart) return [];
   return [
     comment(STARTS[start]),
     ...(flavour === 'postgres'
@@ -205,7 +183,7 @@ function offsetsLines({ offsets, isYaml }: ConfigRequest): Line[] {
   ];
 }
 
-/** The options in which this database differs from `defaults`. */
+/** The options in which this database differs from the defaults. */
 function storeLines(
   { isStoreShared = false, deletesRows = false }: ConfigRequest,
   source: string,

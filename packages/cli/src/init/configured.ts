@@ -1,5 +1,5 @@
 import { databaseOf, schemaOf, type SourceDatabase, type SourceSettings } from '@strandline/core';
-import { internalsOf, isGuarded, type Pipeline, type PipelineInternals } from '@strandline/pipeline';
+import { internalsOf, type Pipeline, type PipelineInternals } from '@strandline/pipeline';
 import { TablePattern } from '@strandline/source-kit';
 import { SetupError, tableMatcher, type Choice, type Step, type Survey } from '@strandline/source-kit/setup';
 import { OWN_SCHEMA, ownDatabaseOf } from '@strandline/sql';
@@ -11,10 +11,7 @@ export interface PipelineFacts {
   readonly name: string;
   readonly kind: SourceDatabase['kind'];
   readonly settings: SourceSettings;
-  readonly hasDefaults: boolean;
-  readonly isGuarded: boolean;
   readonly hasStartFrom: boolean;
-  readonly hasHistory: boolean;
   /** The option `deadLetters`, with its `schemaOf`; null without that option. */
   readonly store: { readonly schema: string | null | undefined } | null;
   /** `createdAt` is null if it is not a column's name. */
@@ -50,16 +47,13 @@ export function factsOf(pipeline: Pipeline): PipelineFacts | null {
   if (options === undefined || database === undefined) return null;
   const settings = database.settings();
   if (settings.tables.length === 0) return null;
-  const { name, defaults, startFrom, deadLetters, history, prune } = options;
+  const { name, startFrom, deadLetters, prune } = options;
   const { createdAt = 'created_at', keep } = prune ?? {};
   return {
     name,
     kind: database.kind,
     settings,
-    hasDefaults: defaults !== undefined,
-    isGuarded: isGuarded(options),
     hasStartFrom: startFrom !== undefined,
-    hasHistory: (history ?? defaults) !== undefined,
     store: deadLetters === undefined ? null : { schema: schemaOf(deadLetters) },
     prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,
   };
@@ -100,10 +94,7 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
     start: settings.start ?? 'now',
     role,
     ...storeOf(configured, survey),
-    hasDefaults: configured.hasDefaults,
-    isGuarded: configured.isGuarded,
     demands: settings.demands,
-    readsTable: configured.hasHistory || prune !== null,
     slot: slot ?? undefined,
     publication: publication ?? undefined,
     prune:
@@ -115,19 +106,18 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
 
 /** A plan grants the whole schema of the store. That would be wrong for one that the application may use too. */
 function storeOf(
-  { kind, store, hasDefaults }: PipelineFacts,
+  { kind, store }: PipelineFacts,
   survey: Survey,
 ): Pick<Choice, 'deadLetters' | 'storeSchema'> {
   const own = kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
-  const schema = store === null && hasDefaults ? own : store?.schema;
+  const schema = store === null ? own : store.schema;
   // Among the application's tables on MySQL, each of ours gets a grant of its own.
   const isPlanned = schema === own || (schema === null && kind === 'mysql');
   return isPlanned ? { deadLetters: true, storeSchema: schema } : { deadLetters: false };
 }
 
-/** Under `defaults: '0.7'`, the server must have room for all pipelines of the config at once. */
+/** The server must have room for all pipelines of the config at once. */
 export function amongOthers(choice: Choice, all: readonly Choice[]): Choice {
-  if (choice.isGuarded !== true) return choice;
   return { ...choice, others: all.filter(({ name }) => name !== choice.name) };
 }
 

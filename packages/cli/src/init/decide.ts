@@ -73,11 +73,7 @@ export async function decide(
   const tables = survey.tables.filter((table) => table === chosen.table || matches.has(tableText(table)));
   checkSameColumns(tables, mapping);
   const start = decideStart(options, facts, mapping.id);
-  // Without `defaults`, only the pipeline's name keeps the slots of two environments apart.
-  const proposed = pipelineNameOf(
-    options.deadLetters ? survey.database.replace(ENVIRONMENT, '') : survey.database,
-    name,
-  );
+  const proposed = pipelineNameOf(survey.database.replace(ENVIRONMENT, ''), name);
   const offsets = await decideOffsets(options, asker);
   const handler = await decideHandler(options, asker);
   const webhook = handler === 'webhook' ? await decideWebhook(options, asker) : null;
@@ -99,8 +95,7 @@ export async function decide(
       mapping,
       ...start,
       role: options.role,
-      deadLetters: options.deadLetters,
-      hasDefaults: options.deadLetters,
+      deadLetters: true,
       prune,
     },
     key,

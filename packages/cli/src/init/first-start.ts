@@ -37,14 +37,12 @@ export async function noteFirstStart(
 ): Promise<NotedStart> {
   const { options, database, settings } = configured;
   const nothing = { notes: [], record: null };
-  if (options.defaults === undefined) return nothing;
   const { name } = options;
   const login = url === undefined ? settings.url : url;
   const source =
     url === undefined ? (options.source as Source) : database.at(url ?? asRole(admin, choice.role));
   const own = (databaseOf(source) ?? database).store('own');
   const isOpen = settings.start === null && options.startFrom === undefined;
-  const isBinding = isOpen && configured.isGuarded;
   try {
     const reader = await openDatabase(login === null ? admin : parseTarget(login));
     const { wasReset = false, isNew = false, mayDraw } = request ?? {};
@@ -53,8 +51,8 @@ export async function noteFirstStart(
       source,
       signal: new AbortController().signal,
       log: createLog('silent'),
-      isBinding,
-      mayDraw: isBinding ? mayDraw : undefined,
+      isBinding: isOpen,
+      mayDraw: isOpen ? mayDraw : undefined,
     });
     return record === null || !isOpen
       ? nothing
@@ -69,7 +67,7 @@ export async function noteFirstStart(
 }
 
 function startText(
-  { name, kind, isGuarded }: Configured,
+  { name, kind }: Configured,
   { existing, isKept, unseen }: RecordedSetup,
   isInit: boolean,
 ): string {
@@ -79,8 +77,7 @@ function startText(
   if (existing === 0)
     return `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`;
   if (existing === null) {
-    const later =
-      isGuarded && isInit ? ` To begin at a known moment instead, run ${setupCommand(name)} then.` : '';
+    const later = isInit ? ` To begin at a known moment instead, run ${setupCommand(name)} then.` : '';
     return `The outbox has rows. The first start of ${name} will skip the existing rows, including those written until then. To deliver them, give the source ${option}: 'snapshot' for that start.${later}`;
   }
   const rows = amount(existing, 'row');

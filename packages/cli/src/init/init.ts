@@ -294,7 +294,7 @@ function reportOf({
     others: outboxesAmong(survey.tables)
       .filter(({ table }) => !tables.includes(table))
       .map(({ table, score }) => ({ table: tableText(table), score })),
-    history: choice.deadLetters ? { payloads: deletesRows } : null,
+    history: { payloads: deletesRows },
     prune: choice.prune ?? null,
     onGap: { action: onGap.action, explanation: onGap.explanation },
     config: { file: out.name, result: 'dry run', text },

@@ -87,7 +87,6 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[], c
     exchange: options.exchange,
     queue: options.queue,
     subject: options.subject,
-    'no-dead-letters': !options.deadLetters,
     prune: options.prune,
     start: options.hasStart === true ? options.start : unless(options.start, 'now'),
     'snapshot-where': options.snapshotWhere,

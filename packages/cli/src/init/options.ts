@@ -24,7 +24,6 @@ export interface InitOptions {
   readonly queue?: string;
   readonly nats?: string;
   readonly subject?: string;
-  readonly deadLetters: boolean;
   readonly prune?: string | true;
   readonly start: Start;
   /** `--start` was given. Otherwise `start` is `now`, and the config leaves the start to each environment's set-up. */
@@ -101,7 +100,6 @@ export function withInitOptions(command: Command): Command {
     .addOption(
       handler('--pubsub <topic>', 'relay to this Google Pub/Sub topic, projects/<project>/topics/<name>'),
     )
-    .option('--no-dead-letters', 'configure no dead-letter or history tables, and so no defaults')
     .option(
       '--prune [age]',
       `delete delivered outbox rows of this age, or ${DEFAULT_KEEP}, and add the grant and index for that (default: ask, or keep all rows)`,

@@ -29,7 +29,7 @@ export async function mistakenTables(
 
 /** The remedy keeps the other environment's pipeline as it is: its name, its offset and its SQL store. */
 export function describeMistake(
-  { name, hasDefaults, store }: PipelineFacts,
+  { name, store }: PipelineFacts,
   database: string,
   tables: readonly TablePattern[],
 ): { readonly problem: string; readonly remedy: string } {
@@ -39,18 +39,12 @@ export function describeMistake(
     ...tables.map(
       (table) => `change '${table.text}' to '${table.inSchema(database).text.slice(prefix.length)}'`,
     ),
-    ...(hasDefaults ? [] : ["add defaults: '0.7'"]),
     ...(others.some((other) => store?.schema === ownDatabaseOf(other)) ? ['remove deadLetters'] : []),
     ...(others.some((other) => store?.schema === other) ? ['remove the schema of deadLetters'] : []),
   ];
-  const needsStore = !hasDefaults && store === null;
   return {
     problem: `The pipeline ${name} reads ${tables.map(({ text }) => text).join(', ')}, although the database ${database} has its own table of that name.`,
-    remedy:
-      `If ${database} is another environment, edit the config and run this command again: ${edits.join(', ')}.` +
-      (needsStore
-        ? ' Each existing environment needs strandline setup before it runs the edited config.'
-        : ''),
+    remedy: `If ${database} is another environment, edit the config and run this command again: ${edits.join(', ')}.`,
   };
 }
 
@@ -139,6 +133,6 @@ function otherStore({ name, kind, store }: PipelineFacts, database: string): str
     return [];
   return [
     `The SQL store of ${name} is in ${schema}, not in ${ownDatabaseOf(database)}, and its grants are left to you. ` +
-      `If ${schema} belongs to another environment, grant nothing there: remove deadLetters from the config, and give it defaults: '0.7'.`,
+      `If ${schema} belongs to another environment, grant nothing there: remove deadLetters from the config.`,
   ];
 }

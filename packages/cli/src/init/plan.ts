@@ -130,10 +130,7 @@ function withFlags(configured: PipelineFacts, survey: Survey, flags: Choice): Ch
   const { table, several, create, prune = own.prune, reads = own.reads } = flags;
   const start = flags.start === 'now' ? own.start : flags.start;
   // Users run init for the grants of a store that they are about to add or move.
-  const store =
-    own.hasDefaults === true && configured.store === null
-      ? {}
-      : { deadLetters: flags.deadLetters, storeSchema: undefined };
+  const store = configured.store === null ? {} : { deadLetters: true, storeSchema: undefined };
   const isAmongOwn = own.several?.matches.some((one) => tableText(one) === tableText(table)) === true;
   return {
     ...own,
@@ -143,7 +140,6 @@ function withFlags(configured: PipelineFacts, survey: Survey, flags: Choice): Ch
     prune,
     reads,
     start,
-    readsTable: own.readsTable === true || prune !== undefined,
     ...store,
   };
 }

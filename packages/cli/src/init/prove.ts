@@ -93,14 +93,14 @@ export async function noteFirstStarts(
   if (config.result !== 'kept') await note(await generatedPipeline(config.text, variables), decision.choice);
   else
     for (const [one, choice] of kept)
-      // Only the store that `defaults` implies is known to be on this server.
-      if (one.hasDefaults && one.store === null) await note(await standIn(one, logins.admin), choice);
+      // Only the implied store is known to be on this server.
+      if (one.store === null) await note(await standIn(one, logins.admin), choice);
   return sentences;
 }
 
 /** A pipeline with the name, tables and first start of one in a kept config, and none of that config's code. */
 async function standIn(
-  { name, settings, isGuarded, hasStartFrom }: PipelineFacts,
+  { name, settings, hasStartFrom }: PipelineFacts,
   { protocol, url }: ConnectionTarget,
 ): Promise<Pipeline> {
   const { memoryOffsets } = await import('@strandline/stores/local');
@@ -113,7 +113,6 @@ async function standIn(
   const isOpen = settings.start === null && !hasStartFrom;
   return definePipeline({
     name,
-    defaults: isGuarded ? '0.7' : '0.6',
     source: sourceOf({ url, outboxes, ...(!isOpen && { start: 'now' }) }),
     offsets: memoryOffsets(),
     log: createLog('silent'),

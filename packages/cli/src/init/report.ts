@@ -46,7 +46,7 @@ export interface InitReport {
   readonly preview: Preview | null;
   readonly others: readonly { readonly table: string; readonly score: number }[];
   /** Null when the config has no SQL store to record in. */
-  readonly history: { readonly payloads: boolean } | null;
+  readonly history: { readonly payloads: boolean };
   /** Null unless the config deletes outbox rows. */
   readonly prune: NonNullable<Choice['prune']> | null;
   readonly onGap: Pick<GapChoice, 'action' | 'explanation'>;

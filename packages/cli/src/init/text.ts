@@ -52,7 +52,7 @@ export function foundText(
           `  Other candidates: ${printable(others.map(({ table: name, score: of }) => `${name} (${String(of)})`).join(', '))}. Choose one with --table.\n`,
         ]),
     ...(preview === null ? [] : [previewText(preview, colors)]),
-    ...(history === null ? [] : [historyText(history, colors)]),
+    historyText(history, colors),
     `\n${colors.bold('Pruning')}  ${pruneText(prune)}\n`,
     `\n${colors.bold('After a gap')}  ${onGap.action}\n`,
     ...onGap.explanation.map((line) => `  ${printable(line)}\n`),

@@ -52,7 +52,7 @@ export function storeFactsOf(
 }
 
 /**
- * Under `defaults`, the database says which records in the offset store are this environment's. While it is down, every query
+ * The database says which records in the offset store are this environment's. While it is down, every query
  * fails for that one reason, and the offset store is not to blame. A guess could show another environment's owner.
  */
 function errorsOf(unasked: readonly FailedQuery[]): StoreFacts['errors'] {

@@ -8,8 +8,8 @@ export type { SetupOptions, SetupReport } from './report.js';
  * publication, the SQL store and the grants, including an inbox's. It can be repeated, and changes no password. It calls `load`, so
  * stop a pipeline afterwards unless you start it.
  *
- * Throws a `SETUP_` error. If a step needs another user or a restart, it resolves with `complete: false`. Under `defaults: '0.7'`
- * it also does if it cannot draw the starting line. It asks the offset store only if the outbox has rows.
+ * Throws a `SETUP_` error. If a step needs another user or a restart, it resolves with `complete: false`. It also does
+ * if it cannot draw the starting line. It asks the offset store only if the outbox has rows.
  */
 export async function setup(
   pipelines: Pipeline | readonly Pipeline[],

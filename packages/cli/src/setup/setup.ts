@@ -63,7 +63,7 @@ export class Setup {
   beforeNewRole: (() => void) | undefined;
   /** A pipeline that is getting its first SQL store has run, but only the offset store knows. `setup()` does not connect to that. */
   hasOffset: ((pipeline: Pipeline) => Promise<boolean>) | undefined;
-  /** The pipelines with `defaults: '0.7'` that have got no starting line: why their start would stop, or null if a note says why. */
+  /** The pipelines that have got no starting line: why their start would stop, or null if a note says why. */
   readonly refusals = new Map<string, Error | null>();
   readonly #pipelines: readonly Configured[];
   readonly #target: Target;
@@ -198,9 +198,8 @@ export class Setup {
       return;
     }
     this.#notes.push(...notes);
-    if (record === 'failed') {
-      if (one.isGuarded) this.refusals.set(one.name, null);
-    } else if (record.existing !== null) {
+    if (record === 'failed') this.refusals.set(one.name, null);
+    else if (record.existing !== null) {
       const names = new Set(tablesOf(choice).map(tableText));
       const tables = survey.tables.filter((table) => names.has(tableText(table)));
       this.#notes.push(...(await forecastOf(one, record.stamps, tables, server)));

@@ -2,9 +2,6 @@ import type { Finding } from '../findings/finding.js';
 import type { Logger } from '../ports/logger.js';
 import type { PipelineResource } from '../ports/source/resources.js';
 
-/** A property of the argument of `HandlerParts.open`, if the pipeline has the newest `defaults`. It is not public. */
-export const IS_GUARDED: unique symbol = Symbol.for('strandline.isGuarded');
-
 /** The argument of `HandlerParts.open` and `HandlerParts.diagnose`. */
 export interface HandlerDiagnosisRequest {
   readonly pipeline: string;

@@ -12,7 +12,7 @@ import { recordsOf, withRecords } from '../support/progress.js';
 import { isSameLog } from './log-relation.js';
 
 /*
- * Under `defaults`, a database that has moved has another name in the offset store, and no offset there. Its checkpoint has come along,
+ * A database that has moved has another name in the offset store, and no offset there. Its checkpoint has come along,
  * but is only a watermark. If event 2 is held and 3 to 900 have settled, the checkpoint is at 1, and only the former offset has the range
  * 3–900. The checkpoint therefore takes the former offset's ranges, if that offset names it.
  *

@@ -17,7 +17,6 @@ import { ownersOf, recordsOf, withoutRecords, withRecords, type Records } from '
 import { carryOver, type FormerProgress } from './moved-progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
 import { databaseToRecord } from './url-database.js';
-import { refuseWithoutTable } from './waiting-letters.js';
 
 /**
  * The revision to claim with when there was no offset. One that has appeared since keeps its identity, because it may be
@@ -134,7 +133,6 @@ export class OffsetClaim {
     await this.#approve?.(loaded);
     if (loaded === null) return claim(null, this.#phase === 'new' ? undefined : NO_REVISION);
     const fenced = await claim(loaded, config.partition === undefined ? loaded.revision : undefined);
-    await refuseWithoutTable(config, fenced);
     return config.partition !== undefined || fenced.revision === loaded.revision ? fenced : claim(fenced);
   }
 

@@ -27,13 +27,12 @@ import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
 import { readFormer, type FormerProgress } from './moved-progress.js';
 import { bringStoreAlong } from './store-along.js';
-import { refuseWithoutTable } from './waiting-letters.js';
 
 export type ProgressConfig = Pick<
   PipelineConfig,
   'name' | 'partition' | 'offsets' | 'deadLetters' | 'source'
 > &
-  Partial<Pick<PipelineConfig, 'partitioned' | 'environment' | 'defaults'>>;
+  Partial<Pick<PipelineConfig, 'partitioned' | 'environment'>>;
 
 /** A pipeline's progress according to both of its stores. */
 export interface SavedProgress {
@@ -152,7 +151,6 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
   const { behind, owner, saved } = progress;
-  await refuseWithoutTable(config, saved);
   if (behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
   // Lost grants must not lead to a remedy that gives up the store.
   const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);

@@ -58,7 +58,7 @@ interface BuiltConfig {
   /** Set in the same copy. */
   readonly replayNotes?: ReplayNotes;
   readonly history?: HistoryConfig | undefined;
-  /** Set for a pipeline with `defaults` whose source is a database. */
+  /** Set if the source is a database, except in `testPipeline`. */
   readonly environment?: Environment | undefined;
 }
 

@@ -98,14 +98,8 @@ interface CommonOptions {
    * publication, so it must not change between runs.
    */
   readonly name: string;
-  /**
-   * Names a set of defaults that never changes. `'0.6'` stands for a SQL store on the source's server, `history: {}`,
-   * `onUndeliverable: 'park'`, `onPartialReplay: 'refuse'` and `handlerTimeout: '60s'`. Each database then has its own
-   * slot and offset, so one config serves every environment. An option that you give takes precedence. A source other than `postgres()` and
-   * `mysql()` needs `deadLetters`, and gets no history. `'0.7'`, which `init` writes, also delivers every event since `setup`, and refuses a copy
-   * of a database whose pipeline is running. A pipeline can switch between the two.
-   */
-  readonly defaults?: '0.6' | '0.7';
+  /** Selects nothing, and can be removed. */
+  readonly defaults?: '0.7';
   /** Where events come from: `postgres()`, `mysql()`, `kafka()` or your own source. */
   readonly source: Source | PartitionedSource;
   /** Where the offset is saved: `redisOffsets()`, `fileOffsets()`, `memoryOffsets()` for tests, or your own store. */
@@ -157,14 +151,14 @@ interface CommonOptions {
   readonly onMistake?: 'warn' | 'fail';
   /**
    * The SQL store, which keeps parked and skipped events, the history and holds, such as `deadLetters({ postgres: { url } })`.
-   * Default: on the source's server with `defaults`, otherwise none.
+   * A Kafka or custom source needs it, and so does the reader of a replica. Default: on the source's server.
    */
   readonly deadLetters?: DeadLetterStore;
   /** Limits of the dead-letter table, and the schedule for retrying parked keys. */
   readonly parking?: Partial<ParkingOptions>;
   /**
    * Aborts a handler's `ctx.signal` after this time. Its key waits until the call has ended, and is listed in
-   * `status().stuckTurns` meanwhile; other keys continue. Default: 60 s with `defaults`, otherwise no limit.
+   * `status().stuckTurns` meanwhile; other keys continue. Default: 60 s.
    */
   readonly handlerTimeout?: Duration;
   /** The most events of one key in the window. A limit replaces the automatic overflow of slow, failing and held keys. Default: no limit. */
@@ -195,25 +189,24 @@ interface CommonOptions {
   onReplayStart?(start: ReplayStart): unknown;
   /**
    * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. A rebuild always refuses.
-   * Default: `refuse` with `defaults`, otherwise `warn`.
+   * Default: `refuse`.
    */
   readonly onPartialReplay?: 'warn' | 'refuse';
-  /** Records every event, for replays beyond the log and for `verify`. Needs `deadLetters`. Default: on with `defaults`, otherwise off. */
+  /** Records every event in the SQL store, for replays beyond the log and for `verify`. Default: on if the source has an outbox table. */
   readonly history?: HistoryOptions;
   /**
    * At its first start, the pipeline begins in the history of another one, and then continues live. It replaces the source's
-   * `start`. Needs `history`.
+   * `start`.
    */
   readonly startFrom?: StartFromOptions;
   /**
    * The response to a lost slot or binlog. `repair` delivers the missing rows from the table, in the order of a column
-   * instead of commit order, and then continues. It still stops where that is not safe. Needs `history`. Default:
-   * `stop`.
+   * instead of commit order, and then continues. It still stops where that is not safe. Default: `stop`.
    */
   readonly onGap?: 'stop' | 'repair';
   /**
    * The response to a row that cannot be mapped, such as one without a key. `park` stores it as a dead letter and parks its
-   * key, and other keys continue. Needs `deadLetters`. Default: `park` with `defaults`, otherwise `stop`.
+   * key, and other keys continue. Default: `park`.
    */
   readonly onUndeliverable?: 'stop' | 'park';
   /** Deletes outbox rows that every pipeline on the table has settled. That ends rebuilds, unless the history keeps the payloads. Default: off. */

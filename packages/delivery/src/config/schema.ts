@@ -1,4 +1,5 @@
 import {
+  needsStore,
   routerKindOf,
   type DeadLetterStore,
   type Logger,
@@ -16,7 +17,6 @@ import {
   rateLimitSchema,
   type BreakerConfig,
 } from './breaker.js';
-import { DEFAULT_SETS } from './defaults.js';
 import { filterSchema } from './filter.js';
 import { groupsSchema } from './groups.js';
 import { historySchema } from './history.js';
@@ -69,8 +69,10 @@ const schema = z
   .strictObject({
     name: pipelineName,
     defaults: z
-      .string("must be '0.7' or '0.6', in quotes")
-      .pipe(z.enum(DEFAULT_SETS, "must be '0.7' or '0.6'"))
+      .literal(
+        '0.7',
+        "selects nothing any more: remove it. For a pipeline that has run with '0.6', follow the step in the changelog of 0.8.0",
+      )
       .optional(),
     source: z.custom<Source | PartitionedSource>(
       (value) => hasMethods(value, ['open']) || isPartitioned(value),
@@ -93,7 +95,7 @@ const schema = z
       )
       .optional(),
     parking: parkingSchema.prefault({}),
-    handlerTimeout: duration(z.union([milliseconds.min(1), z.literal(Infinity)])).default(Infinity),
+    handlerTimeout: duration(z.union([milliseconds.min(1), z.literal(Infinity)])).default(60_000),
     maxPerKey: z.union([count, z.literal(Infinity)]).default(Infinity),
     overflow: z.enum(['pause', 'park']).default('pause'),
     window: z
@@ -121,16 +123,17 @@ const schema = z
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionSchema.optional(),
     onMistake: z.enum(['warn', 'fail']).default('fail'),
-    onPartialReplay: z.enum(['warn', 'refuse']).default('warn'),
+    onPartialReplay: z.enum(['warn', 'refuse']).default('refuse'),
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),
     onGap: z.enum(['stop', 'repair']).default('stop'),
     onUndeliverable: z.enum(['stop', 'park']).default('stop'),
     prune: pruneSchema.optional(),
   })
-  .refine(({ defaults, deadLetters }) => defaults === undefined || deadLetters !== undefined, {
-    path: ['defaults'],
-    error: 'needs the option deadLetters, because this source has no database for the SQL store',
+  .refine(({ source, deadLetters }) => deadLetters !== undefined || !needsStore(source), {
+    path: ['deadLetters'],
+    error:
+      'must name the SQL store, such as deadLetters({ postgres: { url } }), because this source has no database for it',
   })
   .refine(({ groups, batch }) => groups === undefined || batch?.across === undefined, {
     path: ['groups'],
@@ -147,7 +150,7 @@ const schema = z
   })
   .refine(({ history, deadLetters }) => history === undefined || hasMethods(deadLetters, ['history']), {
     path: ['history'],
-    error: 'needs the option deadLetters, whose database stores it',
+    error: 'needs a SQL store that keeps a history, such as deadLetters({ … })',
   })
   .refine(
     ({ startFrom, history, source }) => !startFrom || (history && hasMethods(source, ['outbox', 'recovery'])),

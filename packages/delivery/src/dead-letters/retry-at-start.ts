@@ -45,7 +45,7 @@ export async function retryAtStart(
 ): Promise<void> {
   const kinds = [
     ...(config.onUndeliverable === 'park' ? [MISSING_COLUMN] : []),
-    ...(config.defaults === undefined ? [] : [REFUSED_BY_ROUTE]),
+    REFUSED_BY_ROUTE,
     CHANGED_PAYLOAD,
   ];
   const unseen = new Set(table.keys.filter(({ state }) => state === 'parked').map(({ key }) => key));

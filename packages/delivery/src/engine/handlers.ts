@@ -1,12 +1,5 @@
-import {
-  IS_GUARDED,
-  isUndeliverable,
-  type HandlerContext,
-  type Logger,
-  type OutboxEvent,
-} from '@strandline/core';
+import { isUndeliverable, type HandlerContext, type Logger, type OutboxEvent } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import { isGuarded } from '../config/defaults.js';
 import { errorFields } from '../support/error-fields.js';
 import { parkedError } from '../support/undeliverable.js';
 
@@ -41,7 +34,7 @@ export function refusingUndeliverable(handle: AnyHandler): AnyHandler {
 export async function openHandlers(config: PipelineConfig, log: Logger, signal: AbortSignal): Promise<void> {
   const { name: pipeline, code, origin } = config;
   if (code.current === null) await code.load({ pipeline, log, signal });
-  const request = { pipeline, log, signal, ...(isGuarded(config) && { [IS_GUARDED]: true }) };
+  const request = { pipeline, log, signal };
   await Promise.all(code.parts.map(async (part) => origin.run(() => part.open?.(request))));
 }
 

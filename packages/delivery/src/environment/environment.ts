@@ -29,17 +29,12 @@ interface Parts extends Pick<PipelineConfig, 'offsets' | 'environment'> {
 }
 
 /**
- * Binds the source and the stores of a pipeline with `defaults` to the database that its URL names. All other code then works as
+ * Binds the source and the stores of a pipeline to the database that its URL names. All other code then works as
  * if that were the only environment.
  *
- * @param isStoreImplied `defaults` has supplied the SQL store
+ * @param isStoreImplied the config has no `deadLetters`
  */
-export function inEnvironment(
-  pipeline: string,
-  parts: Parts,
-  isStoreImplied: boolean,
-  isGuarded: boolean,
-): Parts {
+export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: boolean): Parts {
   const { source, deadLetters } = parts;
   const database = databaseOf(source);
   if (database === undefined || deadLetters === undefined) return parts;
@@ -55,11 +50,7 @@ export function inEnvironment(
   const runningServer = async (): Promise<string | undefined> => database.runningServer?.(request);
   const witness: Witness = { address: database.address, identify, runningServer };
   const record = new ScopeRecord(deadLetters.idLists?.());
-  const names = new OffsetNames(
-    pipeline,
-    { offsets: parts.offsets, checkpoints, record, witness },
-    isGuarded,
-  );
+  const names = new OffsetNames(pipeline, { offsets: parts.offsets, checkpoints, record, witness });
   const list = (): Promise<Listing> => listOffsets(pipeline, parts.offsets, names, witness);
   const offsets = overlay(scopedOffsets(parts.offsets, names, pipeline, database.address), {
     list: async () => (await list()).here,
@@ -74,12 +65,11 @@ export function inEnvironment(
     if (evidence === null || !isFromElsewhere(evidence)) return null;
     return {
       name: joinName(pipeline, scope),
-      canLeave: (isGuarded && record.isAtomic) || hasRandomPart(scope),
+      canLeave: record.isAtomic || hasRandomPart(scope),
     };
   };
   const defaults: SourceDefaults = {
     pipeline,
-    isGuarded,
     async sharedOffset() {
       const plain = await parts.offsets.load(pipeline);
       return plain && (await (await identify()).relate(plain)) === 'other' ? plain : null;

@@ -22,18 +22,18 @@ import {
 } from './scope.js';
 
 /*
- * Several environments may share an offset store, so under `defaults` a stored name has a scope (see `scope.ts`). The first of these
+ * Several environments may share an offset store, so a stored name has a scope (see `scope.ts`). The first of these
  * rules that applies gives the scope:
  *
  * 1. The checkpoint was saved for this database, and records a scope. That keeps it through a MySQL failover. If it records none, the
- *    pipeline is older than its `defaults`, and keeps the plain name, which processes without the option use too.
+ *    pipeline began before names had scopes, or without the option `defaults` of 0.6.0 and 0.7.0, and keeps the plain name.
  * 2. The SQL store has a `ScopeRecord` for this database.
- * 3. The offset store has an offset of this database: the SQL store is new or lost. Under '0.7' the identity is not enough for that
- *    (see `same-image.ts`), and neither is it for a name with a random part.
- * 4. The scope is derived from the names of the database and its server. Under '0.7' it also gets a random part.
+ * 3. The offset store has an offset of this database: the SQL store is new or lost. The identity is not enough for that
+ *    (see `same-image.ts`).
+ * 4. The scope is derived from the names of the database and its server. It also gets a random part.
  *
  * A scope by rule 3 or 4 is provisional: each use asks the SQL store again, and the first write stores it as the record. If two processes
- * start together, the one that stores it second takes the other's. The sets of defaults differ only before that, so a pipeline can switch.
+ * start together, the one that stores it second takes the other's.
  *
  * A dump of production has production's checkpoint, but is another database. It gets a scope by rule 4, which has no offset. That
  * is no first start: the checkpoint stands in for a lost offset, and the source refuses it as another database's.
@@ -53,7 +53,6 @@ type Listing = readonly RegisteredPipeline[];
 export class OffsetNames {
   readonly #pipeline: string;
   readonly #stores: Stores;
-  readonly #isGuarded: boolean;
   /** By name, the scopes that the SQL store has given. */
   readonly #settled = new Map<string, string>();
   /** By name, the result of rule 3. Null if it has found nothing. */
@@ -61,10 +60,9 @@ export class OffsetNames {
   readonly #resolving = new Map<string, Promise<string | null>>();
   #random = randomPart();
 
-  constructor(pipeline: string, stores: Stores, isGuarded: boolean) {
+  constructor(pipeline: string, stores: Stores) {
     this.#pipeline = pipeline;
     this.#stores = stores;
-    this.#isGuarded = isGuarded;
   }
 
   /** @param name a pipeline or replay, or a name from a listing, which keeps the scope that it has */
@@ -90,7 +88,7 @@ export class OffsetNames {
     const scope = this.#settled.get(name) ?? (await this.#provisional(name, listing));
     if (scope !== null) return scope;
     if (name !== this.#pipeline) return this.scope(this.#pipeline);
-    return (await this.#derived()) + (this.#isGuarded && this.#stores.record.isAtomic ? this.#random : '');
+    return (await this.#derived()) + (this.#stores.record.isAtomic ? this.#random : '');
   }
 
   /** Whether the SQL store has given the scope of this name. */
@@ -114,7 +112,7 @@ export class OffsetNames {
 
   /**
    * For a name whose offset is missing, or relies on no checkpoint. Another process may have reset the pipeline, which gives it a new
-   * scope. Or one of 0.6.0, which reads no record, has made the first start.
+   * scope.
    */
   async recheck(name: string): Promise<void> {
     // An owner must be able to write a lost offset again while the SQL store is down.
@@ -123,7 +121,7 @@ export class OffsetNames {
     this.#found.delete(name);
   }
 
-  /** Other pipelines may have begun since, also without `defaults`, or may have been reset. */
+  /** Other pipelines may have begun since, or may have been reset. */
   forgetOthers(): void {
     for (const known of [this.#settled, this.#found])
       for (const name of known.keys()) if (name !== this.#pipeline) known.delete(name);
@@ -178,7 +176,7 @@ export class OffsetNames {
       // A pipeline with a random part has never had a plain name, so that replay is another environment's.
       if (!isOwn && isOfReplay(plain.identity))
         return hasRandomPart(await this.scope(this.#pipeline)) ? null : PLAIN;
-      if (!isOwn || !this.#isGuarded) return PLAIN;
+      if (!isOwn) return PLAIN;
       saved.set(PLAIN, plain);
     }
     saved.set(derived, await offsets.load(joinName(name, derived)));

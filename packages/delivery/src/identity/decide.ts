@@ -3,7 +3,7 @@ import { formerDatabase, orphanedHistory, otherStore } from './rules/first-start
 import { foreignOffset, replacedOffset } from './rules/offset.js';
 import { copiedVolume, physicalCopy } from './rules/physical-copy.js';
 import { unprovenReader } from './rules/pruning.js';
-import { offsetInUse, offsetOfAnotherServer, sharedName } from './rules/removal.js';
+import { offsetInUse, offsetOfAnotherServer } from './rules/removal.js';
 import { sharedEnvironment } from './rules/shared-environment.js';
 import { awaitedReader, changedTable, copiedRows, otherTables } from './rules/starting-line.js';
 
@@ -19,11 +19,11 @@ const RULES: Readonly<Record<Intent, readonly Rule[]>> = {
   'take over': [physicalCopy],
   claim: [physicalCopy],
   'carry over': [copiedVolume],
-  'first claim': [otherStore, sharedName],
+  'first claim': [otherStore],
   'first start': [orphanedHistory, formerDatabase],
   'starting line': [otherTables, changedTable, copiedRows],
   prune: [awaitedReader, unprovenReader],
-  erase: [offsetOfAnotherServer, sharedName],
+  erase: [offsetOfAnotherServer],
   remove: [offsetInUse],
 };
 

@@ -129,7 +129,7 @@ export interface Facts {
   readonly tableChange: TableChange | null;
   /** The id of a row that is dated before the set-up. */
   readonly rowBeforeSetup: string | null;
-  /** The pipeline that a pruning round considers has a starting line in this outbox, which a config with `'0.7'` has drawn. */
+  /** The pipeline that a pruning round considers has a starting line in this outbox. */
   readonly isAwaited: boolean;
 
   /** The pipeline that a pruning round considers; null if no store knows it. */
@@ -150,11 +150,9 @@ export interface ConfigFacts {
   /** The variable with its Redis URL, if that is known. */
   readonly offsetsVariable: string | null;
   readonly isVolatile: boolean;
-  /** The config has `defaults: '0.7'`. A protection that could stop a working program only warns any other. */
-  readonly isGuarded: boolean;
   /** The SQL store follows from the source's URL, so no other environment uses it. */
   readonly hasOwnStore: boolean;
-  /** The config has `defaults`, and no `deadLetters`. */
+  /** The config has no `deadLetters`. */
   readonly isStoreImplied: boolean;
   /** Absent unless the source is `postgres()` or `mysql()`. */
   readonly database: 'postgres' | 'mysql' | undefined;

@@ -2,7 +2,6 @@ import { databaseOf, type LogReaderRequest, type Offset, type OffsetSeed } from 
 import { isOtherLog } from '../checkpoint/log-relation.js';
 import type { FormerProgress } from '../checkpoint/moved-progress.js';
 import type { ProgressConfig } from '../checkpoint/progress.js';
-import { isGuarded } from '../config/defaults.js';
 import { errorFields } from '../support/error-fields.js';
 import { decodeProgress, recordsOf } from '../support/progress.js';
 import { nextSave, RECENT } from './being-saved.js';
@@ -37,7 +36,6 @@ export class OwnerFacts {
   /** For one decision. */
   readers({ isDiagnosis, saved: known }: Occasion): Readers {
     const { name, offsets, source } = this.#config;
-    const isStrict = isGuarded(this.#config);
     const lift = async (): Promise<void> => {
       if (!isDiagnosis) await this.#refusal('offset').lift();
     };
@@ -46,7 +44,7 @@ export class OwnerFacts {
     const lastOwner = async (): Promise<Facts['lastOwner']> => {
       saved = known === undefined ? await offsets.load(name) : known;
       // A reset of production's offset does not open it to a copy.
-      last = saved ?? (isStrict ? ((await offsets.replaced(name))?.offset ?? null) : null);
+      last = saved ?? (await offsets.replaced(name))?.offset ?? null;
       if (last === null) return lift().then(() => null);
       const { ownerAddress, ownerServer, fencedAddress, fencedServer } = recordsOf(last.identity);
       if (ownerAddress === this.#address) {
@@ -69,7 +67,7 @@ export class OwnerFacts {
     };
     return {
       address: () => this.#address,
-      mayWatch: () => isStrict || isDiagnosis,
+      mayWatch: () => true,
       lastOwner: () => lastOwner().catch(unavailable),
       runningServer: () => runningServer().catch(unavailable),
       wasRefused: () => this.#refusal('offset').exists(),

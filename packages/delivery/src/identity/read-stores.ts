@@ -9,7 +9,6 @@ import {
 import { unlessAborted } from '@strandline/core/timing';
 import { checkpointsOf, type ProgressConfig } from '../checkpoint/progress.js';
 import type { Stored } from '../checkpoint/url-database.js';
-import { isGuarded } from '../config/defaults.js';
 import type { ConfigFacts } from './facts.js';
 import type { Readers } from './judge.js';
 
@@ -25,7 +24,6 @@ export function configFacts(config: ProgressConfig): ConfigFacts {
     offsetStore: offsets.name,
     offsetsVariable: variableWith((value) => isUrlOf(offsets.name, value)),
     isVolatile: offsets.isVolatile === true,
-    isGuarded: isGuarded(config),
     hasOwnStore: environment?.hasOwnStore === true,
     isStoreImplied: environment?.isStoreImplied === true,
     database: databaseOf(source)?.kind,

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { StrandlineError, type IdListStore } from '@strandline/core';
 import type { ProgressConfig } from '../checkpoint/progress.js';
-import { isGuarded } from '../config/defaults.js';
 
 /** What the process was refused: production's offset, or a copy of it under this database's own name. Each ends in its own way. */
 export type Refused = 'offset' | 'former offset';
@@ -16,8 +15,7 @@ export class StoredRefusal {
   readonly #name: string;
 
   constructor(config: ProgressConfig, address: string, refused: Refused) {
-    // Other configs may have no history, and asking for the lists would add their table to the pipeline's.
-    this.#lists = isGuarded(config) ? config.deadLetters?.idLists?.() : undefined;
+    this.#lists = config.deadLetters?.idLists?.();
     this.#pipeline = config.name;
     const hash = createHash('sha256').update(address).digest('hex').slice(0, 32);
     this.#name = `${refused === 'offset' ? 'refused' : 'refused-former'}:${hash}`;

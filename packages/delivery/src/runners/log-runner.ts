@@ -1,7 +1,6 @@
 import {
   OwnershipLostError,
   StrandlineError,
-  warning,
   type OffsetStore,
   type OpenRequest,
   type SourceStream,
@@ -13,10 +12,7 @@ import { inOperation } from '../checkpoint/operation.js';
 import { checkpointsOf } from '../checkpoint/progress.js';
 import type { Stored } from '../checkpoint/url-database.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
-import { requireWritableOffsets } from '../checkpoint/writable-offsets.js';
-import { unknownLetters } from '../checkpoint/waiting-letters.js';
 import { storedAs } from '../config/config.js';
-import { isGuarded } from '../config/defaults.js';
 import { openHandlers } from '../engine/handlers.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { Background } from '../session/background.js';
@@ -171,9 +167,12 @@ export class LogRunner implements Runner {
     const { config, lifecycle, log, guard } = this.#options;
     const [recovery, { signal }] = [this.#recovery, lifecycle];
     // Recovery may write before the source opens. The start has made the first check.
-    if (lifecycle.hasWorked) await guard?.check('read');
-    if (lifecycle.hasWorked && isGuarded(config)) await guard?.check('take over');
-    if (!lifecycle.hasWorked) await requireWritableOffsets(config, log);
+    if (lifecycle.hasWorked) {
+      await guard?.check('read');
+      await guard?.check('take over');
+    }
+    // A first start creates its slot before it saves an offset. If that save failed, the slot would hold the log for nobody.
+    else await config.offsets.checkWritable?.(storedAs(config));
     const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
     const claim = new OffsetClaim(config, isNewServer, guard?.approveClaim.bind(guard));
@@ -224,11 +223,8 @@ export class LogRunner implements Runner {
       pipeline: config.name,
       load: loadChecked,
       hasRun: claim.hasRun,
-      claim: async (seed, server) => {
+      claim: (seed, server) => {
         claim.server = server;
-        // The claim removes the records that show this.
-        const hazard = await unknownLetters(config, claim.progress.saved);
-        if (hazard !== null) log.warn(warning('PIPELINE_CONFIG', hazard), hazard.problem);
         return claim.claim(seed);
       },
       standby: (owner) => {

@@ -1,6 +1,5 @@
 import { databaseOf, type Bookmark } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import { isGuarded } from '../config/defaults.js';
 import type { Committer } from '../engine/committer.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { errorFields } from '../support/error-fields.js';
@@ -120,7 +119,7 @@ export class OffsetKeeper {
     const isIdle = this.#committer.savedRevision === this.#checkedRevision;
     this.#checkedRevision = this.#committer.savedRevision;
     const { config } = this.#context;
-    const mayBeCopied = isGuarded(config) && databaseOf(config.source) !== undefined;
+    const mayBeCopied = databaseOf(config.source) !== undefined;
     return isIdle && !this.#closed && (config.deadLetters?.state !== undefined || mayBeCopied);
   }
 

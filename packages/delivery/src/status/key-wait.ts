@@ -99,8 +99,7 @@ const PARKED_BECAUSE: Readonly<Record<string, string>> = {
   operator: 'An operator parked it',
 };
 
-const DEPLOY_ROUTE =
-  'deploy a route that accepts the event. With defaults, the next owner retries it. Otherwise';
+const DEPLOY_ROUTE = 'deploy a route that accepts the event. The next owner retries it. To retry it sooner,';
 const NOTHING = 'Nothing';
 const FIX_IF_LASTING = 'Nothing, if the error is temporary. Otherwise fix its cause';
 

@@ -48,8 +48,8 @@ export type PipelineErrorCode =
   /** Concurrent changes kept the pause or hold from being saved. Run the command again. */
   | 'PIPELINE_CONTROLS_MOVED'
   /**
-   * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection. With
-   * `defaults`, each environment has its own offset. On MySQL and MariaDB, also: the config names the outbox or the SQL store of
+   * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection.
+   * On MySQL and MariaDB, also: the config names the outbox or the SQL store of
    * another database than its URL does. Name the table without its database. Also: this database may have replaced one in which
    * the pipeline has run, or `testPipeline` was given one in which it has. Also: the offset is being saved from another server. Give a
    * copy its own `keyPrefix`, or declare a failover with `strandline verify --repair --failover`.

@@ -1,4 +1,5 @@
 import {
+  WITHOUT_STORE,
   Executor,
   NO_CONTROLS,
   type BookmarkStore,
@@ -243,6 +244,7 @@ export class FakeStore implements OffsetStore {
 
 /** A source for configs whose source is not used. */
 export const noSource: Source = {
+  ...{ [WITHOUT_STORE]: true },
   name: 'none',
   open: () => Promise.reject(new Error('this test opens no source')),
   reader: () => Promise.reject(new Error('this test opens no reader')),

@@ -9,6 +9,7 @@ import {
   type Source,
   type SourceBatch,
   type SourceStream,
+  WITHOUT_STORE,
 } from '@strandline/core';
 import { compare, position } from './fixtures.js';
 
@@ -18,6 +19,7 @@ export const IDENTITY = { system: '7301' };
 
 /** A source whose log the test writes. It has no lock, so a test runs one owner at a time, beside any number of readers. */
 export class ScriptedLog implements Source {
+  readonly [WITHOUT_STORE] = true;
   readonly name = 'scripted';
   readonly readers: ScriptedReader[] = [];
   readonly requests: LogReaderRequest[] = [];

@@ -38,8 +38,8 @@ export interface MysqlSourceOptions extends ReaderOptions {
   readonly start?: 'now' | 'earliest' | 'snapshot';
   /**
    * Like `start`, but it applies only once: the start is recorded in the table `strandline_starts`, and
-   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it. A new pipeline needs one of the two,
-   * unless it has `defaults`: it then starts `now`, or at a set-up that has found the outbox empty.
+   * from then on a missing offset is an error (`MYSQL_OFFSET_MISSING`). `start` overrides it. Without either, a new pipeline
+   * begins at its set-up, or else now.
    */
   readonly firstStart?: 'now' | 'earliest' | 'snapshot';
   /**
@@ -87,11 +87,11 @@ export interface MysqlConfig extends ReaderConfig {
   readonly undecidedXa: 'refuse' | 'ignore';
   /** The pipeline's name, if reading stops where the outbox was dropped. Otherwise that is a warning. Not an option. */
   readonly stopsAtDrop?: string | undefined;
-  /** Set for a pipeline with the option `defaults`. */
+  /** Set for a pipeline with a SQL store. */
   readonly defaults?: SourceDefaults;
 }
 
-/** For a pipeline with the option `defaults`. One that starts at the oldest binlog must pass the drops that preceded it. */
+/** For a pipeline with a SQL store. One that starts at the oldest binlog must pass the drops that preceded it. */
 export function withDefaults(config: MysqlConfig, defaults: SourceDefaults): MysqlConfig {
   const { start, firstStart = 'now' } = config;
   return {

@@ -11,8 +11,6 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 
 type LogOptions = Omit<LiveLogOptions, 'start'>;
 
-const IF_LOST = advise`If it had an offset of its own in another store, this skips its undelivered rows. In that case stop it, and ${DELIVER_BINLOG}`;
-
 /** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
 export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<StartRequest> {
   const { connector } = live;
@@ -24,10 +22,9 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
   if (startedAt !== null) {
     const shared = await sharedTable(live);
     if (shared === null) throw offsetLost(pipeline, startedAt);
-    const maySkip = live.config.firstStart !== 'snapshot';
-    if (maySkip && live.config.defaults?.isGuarded === true) throw lostOrShared(pipeline, startedAt, shared);
+    if (live.config.firstStart !== 'snapshot') throw lostOrShared(pipeline, startedAt, shared);
     live.log.warn(
-      { startedAt, ...(maySkip && warning('MYSQL_OFFSET_MISSING', IF_LOST)) },
+      { startedAt },
       `This environment has shared the pipeline ${pipeline} of ${shared}. It now starts a pipeline of its own.`,
     );
     return open;
@@ -47,7 +44,7 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
 /**
  * The outbox of another database that this environment has read under the pipeline's name; null if there is no sign of that. A start
  * record is kept for the URL's database, and names the table without its own. So a staging process that once took over `shop.outbox`
- * has left a record that seems to be about `shop_staging.outbox`. From the first start under `defaults` on, the checkpoint shows a lost
+ * has left a record that seems to be about `shop_staging.outbox`. From the first start with a SQL store on, the checkpoint shows a lost
  * offset.
  */
 async function sharedTable(live: LogOptions): Promise<string | null> {

@@ -19,7 +19,6 @@ import {
   previewKeyMapping,
   repairOf,
   requireProgress,
-  unknownLetters,
   type PipelineConfig,
 } from '@strandline/delivery';
 import {
@@ -114,7 +113,7 @@ export async function diagnoseStores(
         judge: () => checkpoint,
       },
       {
-        /** With `defaults`: appears if a first start would stop, because the pipeline may have run in a database that this one replaces, or the outbox is not that of the set-up. */
+        /** Appears if a first start would stop, because the pipeline may have run in a database that this one replaces, or the outbox is not that of the set-up. */
         check: 'pipeline-first-start',
         why: 'A first start skips the existing rows, which after a move include the undelivered events.',
         judge: () => firstStart,
@@ -168,8 +167,6 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
     if (lists === undefined) throw planLost(repair);
     await new RepairPlan(lists, config.name, repair.plan).size(repair);
   }
-  const hazard = await unknownLetters(config, saved);
-  if (hazard !== null) return warn(hazard.problem, hazard);
   if (offset === null || owner === null) return null;
   if (former?.isUnconfirmed === true)
     return warn(

@@ -22,7 +22,7 @@ export interface FormerOffsetView extends Remedy {
   readonly offset: Offset | null;
 }
 
-/** Null unless the pipeline has `defaults`, and a move has yet to be confirmed, or a copy to be reset. */
+/** Null unless a move has yet to be confirmed, or a copy to be reset. */
 export async function findFormerOffset(config: PipelineConfig): Promise<FormerOffsetView | null> {
   const found = await formerOffsetOf(config);
   return found && pasteable(found, config.name);

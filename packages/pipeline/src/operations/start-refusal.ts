@@ -106,7 +106,7 @@ async function checkStart(
   { signal, log }: Pick<DiagnosisRequest, 'signal' | 'log'>,
 ): Promise<StrandlineError | null> {
   const { name: pipeline, source, offsets } = config;
-  // Under `defaults` this asks the source, whose error comes before the SQL store's.
+  // This asks the source, whose error comes before the SQL store's.
   await offsets.load(pipeline);
   await checkFirstStart(config, log, { signal });
   const load: StartDiagnosis['load'] = () => claim.load().then((offset) => offset && inLog(offset));

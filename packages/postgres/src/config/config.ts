@@ -71,11 +71,11 @@ export interface PostgresOptions extends ReaderOptions {
   /** Reads events that were written with `pg_logical_emit_message(true, prefix, json)`, and need no table. */
   readonly messages?: OutboxMessageOptions;
   /**
-   * Where a new pipeline starts: `now` with new commits, or `snapshot` with the table's existing rows first. Default `now`, except that
-   * with `defaults` it starts at a set-up that has found the outbox empty.
+   * Where a new pipeline starts: `now` with new commits, or `snapshot` with the table's existing rows first. Without it, a new
+   * pipeline begins at its set-up, or else now.
    */
   readonly start?: 'now' | 'snapshot';
-  /** The replication slot. Default `strandline_<pipeline>`. With `defaults`, a new pipeline gets `strandline_<pipeline>__<database>`. */
+  /** The replication slot. Default: the one that the pipeline has, or for a new pipeline `strandline_<pipeline>__<database>`. */
   readonly slot?: string;
   /** The publication. Default `strandline_<pipeline>`. */
   readonly publication?: string;
@@ -112,7 +112,7 @@ export interface PostgresConfig extends ReaderConfig {
   readonly create: boolean;
   readonly filtered: boolean;
   readonly retention: RetentionConfig | null;
-  /** Set for a pipeline with the option `defaults`. */
+  /** Set for a pipeline with a SQL store. */
   readonly defaults?: SourceDefaults | undefined;
 }
 

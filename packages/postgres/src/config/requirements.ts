@@ -1,12 +1,5 @@
 /* What a pipeline requires of the server. `doctor` checks these rules, and `init` and `setup` plan by them. */
 
-interface Reads {
-  /** The pipeline has a history or prunes. */
-  readonly readsTable: boolean;
-  readonly start: string;
-  readonly hasRun: boolean;
-}
-
 /** Of a pipeline's replication slot. */
 export type SlotUse = 'missing' | 'idle' | 'read';
 
@@ -31,11 +24,12 @@ export function raisedLimit(max: number): number {
   return max + 10;
 }
 
-export function takesSnapshot({ start, hasRun }: Omit<Reads, 'readsTable'>): boolean {
+export function takesSnapshot({
+  start,
+  hasRun,
+}: {
+  readonly start: string;
+  readonly hasRun: boolean;
+}): boolean {
   return start === 'snapshot' && !hasRun;
-}
-
-/** Whether the role must see every row of the outbox. The stream alone needs no privilege on the table. */
-export function queriesOutbox(reads: Reads): boolean {
-  return reads.readsTable || takesSnapshot(reads);
 }

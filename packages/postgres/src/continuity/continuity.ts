@@ -121,7 +121,7 @@ async function checkCoverage(
   if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
     throw gap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
   // The log may well be complete, but its events and the dead letters are those of data that no longer exists.
-  if (config.defaults && wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema')
+  if (wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema')
     throw gap('PG_PUBLICATION_CHANGED', `The table ${table.name} was replaced together with its schema.`);
   const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
   const audit = { tables: [table], former, slot, from: from.lsn, signal };

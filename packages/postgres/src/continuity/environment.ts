@@ -6,7 +6,6 @@ import { selectRow } from '../catalog/query.js';
 import { inspectServer, readServer } from '../catalog/server.js';
 import { readSlots } from '../catalog/slot.js';
 import { serverNameOf } from '../config/config.js';
-import { PostgresSourceError } from '../config/errors.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession, type Connector } from '../connection/connection.js';
 import { formatLsn } from '../position/lsn.js';
@@ -61,7 +60,7 @@ async function readSystemIdentifier(connector: Connector, sql: pg.Client): Promi
 }
 
 /**
- * The name of a new slot under `defaults`, such as `strandline_orders__shop`. The databases of a server share one set of slot names.
+ * The name of a new slot, such as `strandline_orders__shop`. The databases of a server share one set of slot names.
  * A name that must be shortened or respelled ends with a hash, so that `shop-dev` and `shop_dev` stay apart.
  */
 export function slotInDatabase(pipeline: string, database: string): string {
@@ -73,7 +72,7 @@ export function slotInDatabase(pipeline: string, database: string): string {
 }
 
 /**
- * The slot of a pipeline with `defaults`. An existing pipeline keeps its name, also while a failover has lost the slot, and after
+ * The slot of a pipeline. An existing pipeline keeps its name, also while a failover has lost the slot, and after
  * its database was renamed. A copy of the database has the same record but not the slot, and gets a name of its own.
  * If the copy has also taken the original's name, the original keeps the slot of that name, so the copy's ends with its OID.
  *
@@ -103,16 +102,4 @@ async function slotsOfDatabase(sql: pg.Client, pipeline: string): Promise<readon
     'select datname as name, oid::text from pg_database where datname = current_database()',
   );
   return [slotInDatabase(pipeline, name), slotInDatabase(pipeline, `${name}__${oid}`)];
-}
-
-/** A pipeline that began with `defaults` and has lost the option would create a second slot, and skip the events in the first. */
-export async function refuseSecondSlot(sql: pg.Client, pipeline: string): Promise<void> {
-  const [names, slots] = [await slotsOfDatabase(sql, pipeline), await readSlots(sql)];
-  const slot = slots.find(({ name, isInThisDatabase }) => isInThisDatabase && names.includes(name))?.name;
-  if (slot === undefined) return;
-  throw new PostgresSourceError(
-    'PG_CONFIG',
-    `The pipeline ${pipeline} has the replication slot ${slot}, which it created with the option defaults.`,
-    `Put defaults back. Or give the source slot: '${slot}', and keep the SQL store and the history in the config.`,
-  );
 }

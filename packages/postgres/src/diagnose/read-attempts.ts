@@ -14,7 +14,7 @@ import { findAllTables } from '../catalog/outboxes.js';
 import { readTablePrivileges } from '../catalog/privileges.js';
 import { refuseHiddenRows, rowSecurityRemedy } from '../catalog/row-security.js';
 import type { MappedTable } from '../catalog/table.js';
-import { queriesOutbox, takesSnapshot } from '../config/requirements.js';
+import { takesSnapshot } from '../config/requirements.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
@@ -30,8 +30,9 @@ export async function attemptReads(
   queries: DiagnosticQueries,
 ): Promise<readonly Finding[]> {
   const { config, offset, server, start } = facts;
-  const reads = { readsTable, start: config.start, hasRun: offset !== null };
-  const isNeeded = queriesOutbox(reads);
+  const reads = { start: config.start, hasRun: offset !== null };
+  // The stream alone needs no privilege on the table.
+  const isNeeded = readsTable || takesSnapshot(reads);
   if (!isNeeded && config.outboxes.length === 0) return [];
   // Other checks report a table that is missing or unusable.
   const tables = await findAllTables(sql, config).catch((): MappedTable[] => []);

@@ -122,7 +122,7 @@ export class PostgresDatabase implements Database {
       return [
         ...steps,
         ...slotSteps(server, needs, named),
-        ...(isSlotOpen(choice) ? await formerSlotSteps(client, server, choice) : []),
+        ...(choice.slot === undefined ? await formerSlotSteps(client, server, choice) : []),
       ];
     });
   }
@@ -176,13 +176,8 @@ export class PostgresDatabase implements Database {
   }
 }
 
-/** Whether the slot's name depends on the server. */
-function isSlotOpen({ hasDefaults, slot }: Choice): boolean {
-  return hasDefaults === true && slot === undefined;
-}
-
 async function withSlot(sql: pg.Client, choice: Choice, saved: SourceIdentity | null): Promise<Choice> {
-  if (!isSlotOpen(choice)) return choice;
+  if (choice.slot !== undefined) return choice;
   return { ...choice, slot: await chooseSlot(sql, choice.name, () => Promise.resolve(saved)) };
 }
 

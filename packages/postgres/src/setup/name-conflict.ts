@@ -66,7 +66,7 @@ export async function refuseTakenName(
   );
 }
 
-/** Under `defaults`, the slot of a database that had this one's name is not in the way. Nothing else would say that it retains WAL. */
+/** The slot of a database that had this one's name is not in the way. Nothing else would say that it retains WAL. */
 export async function formerSlotSteps(sql: pg.Client, server: SetupServer, choice: Choice): Promise<Step[]> {
   const slot = await readSlot(sql, slotInDatabase(choice.name, server.database));
   if (slot?.isInThisDatabase !== false || slot.database === null || slot.reader !== null) return [];

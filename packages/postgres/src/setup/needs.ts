@@ -1,11 +1,4 @@
-import {
-  DEAD_LETTER_SCHEMA,
-  optional,
-  tablesOf,
-  type Choice,
-  type Step,
-  type TableName,
-} from '@strandline/source-kit/setup';
+import { DEAD_LETTER_SCHEMA, tablesOf, type Choice, type TableName } from '@strandline/source-kit/setup';
 import { quoteTable } from '@strandline/sql';
 import type pg from 'pg';
 import { readDumpRoles, type DumpRole } from '../catalog/dump-roles.js';
@@ -24,7 +17,7 @@ import { readSlot } from '../catalog/slot.js';
 import { readLeaves, type Leaf } from '../catalog/statistics.js';
 import { logName } from '../catalog/table.js';
 import { serverNameOf } from '../config/config.js';
-import { queriesOutbox, type SlotUse } from '../config/requirements.js';
+import type { SlotUse } from '../config/requirements.js';
 
 /** Which of the objects and privileges that a choice needs already exist. Null stands for a missing object. */
 export interface Needs extends Pick<DatabasePrivileges, 'mayConnect' | 'mayReadLargeObjects'> {
@@ -57,11 +50,6 @@ export function publicationOf({ name, publication }: Choice): string {
 
 export function slotOf({ name, slot }: Choice): string {
   return slot ?? serverNameOf(name);
-}
-
-/** A step that lets the role read the outbox. It is optional for a pipeline that only streams. */
-export function forQueries({ readsTable = true, start, hasRun = false }: Choice, step: Step): Step {
-  return queriesOutbox({ readsTable, start, hasRun }) ? step : optional(step);
 }
 
 export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> {

@@ -4,7 +4,7 @@ import { distinctOwners } from '../catalog/owners.js';
 import type { StoreRole } from '../catalog/privileges.js';
 import { outboxDumpSteps, storeDumpSteps } from './dump-steps.js';
 import { deferred, ownerOf, roleAdministrator, SESSION, step, superuser } from './executors.js';
-import { forQueries, type Needs } from './needs.js';
+import type { Needs } from './needs.js';
 import { pruneGrantSteps, pruneIndexSteps } from './prune-steps.js';
 import { publicationSteps } from './publication-steps.js';
 import { roleSteps, rowSecuritySteps } from './role-steps.js';
@@ -29,7 +29,7 @@ export function plan(server: SetupServer, needs: Needs, choice: Choice): Step[] 
     ...[
       ...grantSteps(server, needs, choice),
       ...largeObjectSteps(server, needs, choice),
-      ...rowSecuritySteps(server, needs, choice).map((one) => forQueries(choice, one)),
+      ...rowSecuritySteps(server, needs, choice),
       ...pruneGrantSteps(server, needs, choice),
     ].map(afterRole),
     ...schemaSteps(server, needs, choice),
@@ -73,8 +73,7 @@ function grantSteps(server: SetupServer, { mayConnect, tables }: Needs, choice: 
           'Lets the role read rows for snapshots, replay and verify.',
           one.mayGrantSelect ? SESSION : ownerOf('table', one.owner),
         ),
-      )
-      .map((one) => forQueries(choice, one)),
+      ),
   ];
 }
 

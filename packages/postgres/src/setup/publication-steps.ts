@@ -78,7 +78,7 @@ export function slotSteps(server: SetupServer, { hasSlot }: Needs, choice: Choic
     'The source has create: false, so it does not start without its slot.',
     namedRole(choice.role, 'after the publication, and only if the pipeline has never run'),
   );
-  return [choice.isGuarded === true ? create : optional(create)];
+  return [create];
 }
 
 /**

@@ -10,17 +10,11 @@ import {
   type Remedy,
 } from '@strandline/core';
 import { findRecreated } from '../catalog/dropped-outbox.js';
-import type { PostgresConfig } from '../config/config.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { withSession } from '../connection/connection.js';
-import { refuseSecondSlot } from '../continuity/environment.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 const RESTORED = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}, which brings back the grants and the publication. Then run ${strandline('verify', '--repair')}, which delivers the missing rows.`;
-
-export function mayHaveLostDefaults({ defaults, slot }: PostgresConfig): boolean {
-  return defaults === undefined && slot === null;
-}
 
 /**
  * Finds the cause behind the error of a start. A schema that was dropped and created again, for example, first shows as a missing
@@ -28,17 +22,11 @@ export function mayHaveLostDefaults({ defaults, slot }: PostgresConfig): boolean
  */
 export async function explainRefusal(
   error: unknown,
-  { connector, config }: SessionRequest,
+  { connector }: SessionRequest,
   open: OpenRequest,
 ): Promise<unknown> {
   if (!(error instanceof PostgresSourceError) || error.transient || open.signal.aborted) return error;
   const { code, message, remedy, position, cause } = error;
-  if (code === 'PG_OFFSET_FOREIGN' && mayHaveLostDefaults(config))
-    return withSession(connector, (sql) => refuseSecondSlot(sql, open.pipeline)).then(
-      () => error,
-      (refusal: unknown) =>
-        refusal instanceof PostgresSourceError && refusal.code === 'PG_CONFIG' ? refusal : error,
-    );
   if (!/^PG_(PRIVILEGE|TABLE_MISSING|PUBLICATION_|SLOT_MISSING)/.test(code)) return error;
   const recreated = await open
     .load()
@@ -52,7 +40,7 @@ export async function explainRefusal(
     code,
     `${message.replace(remedy, '')}The outbox's ${recreated} was dropped and created again.`,
     ways === undefined
-      ? around(recreated === 'schema' && config.defaults !== undefined ? RESTORED : own)
+      ? around(recreated === 'schema' ? RESTORED : own)
       : gapRemedy({ reread: ways.reread, around }),
     { position, cause },
   );

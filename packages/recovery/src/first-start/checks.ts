@@ -25,7 +25,7 @@ import { lineIn, readIfPresent, unseenTables, type Database } from '../ledger/st
 import { changeSince, rowDatedBefore } from './table-changes.js';
 
 /*
- * The checks that decide whether a pipeline with `defaults` may make its first start. This file reads the facts, and
+ * The checks that decide whether a pipeline may make its first start. This file reads the facts, and
  * the identity rules in `delivery` judge them. A start, `doctor` and `setup` all use it, so that they agree.
  */
 

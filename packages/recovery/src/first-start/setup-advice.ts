@@ -18,7 +18,7 @@ import { problemOf, type PipelineConfig } from '@strandline/delivery';
 /*
  * A database that was restored from a dump has no roles, and often no grants. The error of the source or the SQL store
  * names only the first grant or table that is missing, so a user who follows its remedy meets the next error at the
- * next start. Under `defaults`, `setup` creates them all at once, so these functions put it first in the remedy.
+ * next start. `setup` creates them all at once, so these functions put it first in the remedy.
  */
 
 /** The codes of errors that a missing set-up explains. */
@@ -63,7 +63,7 @@ function setupRemedy(
   { name, source, environment }: PipelineConfig,
   hasRun: boolean,
 ): Remedy | null {
-  // The SQL store of `defaults` has the source's login, and in a running pipeline either may be the first to be refused.
+  // The implied SQL store has the source's login, and in a running pipeline either may be the first to be refused.
   const isStoreRefused = code === 'LETTERS_CONFIG' && environment?.isStoreImplied === true;
   // A server does not say whether the role is missing or its password is wrong.
   if (isStoreRefused || /^(PG|MYSQL)_AUTHENTICATION$/.test(code)) {

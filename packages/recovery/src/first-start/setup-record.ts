@@ -41,11 +41,11 @@ export interface SetupFindings {
 
 export interface SetupReader extends Omit<LogReaderRequest, 'from' | 'pipeline'> {
   /**
-   * The source as the user has configured it. With `defaults` applied it would need the offset store, which may not be
+   * The source as the user has configured it. The pipeline's own copy would need the offset store, which may not be
    * running yet.
    */
   readonly source: Source;
-  /** The config has `defaults: '0.7'`, and does not say where the first start begins. Pruning then waits for that start. */
+  /** The config does not say where the first start begins. Pruning then waits for that start. */
   readonly isBinding: boolean;
   /** Asked before the ids of existing rows are recorded. Without it, only an empty outbox gets a line. */
   readonly mayDraw?: (() => Promise<boolean>) | undefined;

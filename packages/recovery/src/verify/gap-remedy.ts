@@ -64,8 +64,6 @@ async function chooseAmong(
   const reread = (offset === null && behind === null ? ways.firstRead : undefined) ?? ways.reread;
   const steps = repair ?? (hasTable ? reread : (ways.withoutTable ?? reread));
   // The offset is of another database, so this one may be a copy, in which a repair would deliver production's events.
-  // The remedy asks which it is, but only under `defaults`: otherwise a reset of the copy would change the original's
-  // offset.
   if (isForeign(progress, error) && config.environment !== undefined)
     setRemedy(error, movedOrCopied(config.name, steps));
   else if (repair !== REPAIR_STEPS) {

@@ -42,15 +42,10 @@ export interface Choice {
   readonly snapshotOrder?: readonly string[] | undefined;
   /** The user that the pipeline logs in as. */
   readonly role: string;
+  /** False if the config's SQL store is in a place whose grants are left to the user. */
   readonly deadLetters: boolean;
-  /** The config has the option `defaults`, under which the slot is named after the database too. */
-  readonly hasDefaults?: boolean | undefined;
-  /** The config has `defaults: '0.7'`. */
-  readonly isGuarded?: boolean | undefined;
   /** The options of an existing config's source that add or waive a requirement. */
   readonly demands?: SourceDemands | undefined;
-  /** False for an existing config that has neither a history nor `prune`. */
-  readonly readsTable?: boolean | undefined;
   /** The pipeline is past its first start, and no longer needs what only that does. */
   readonly hasRun?: boolean | undefined;
   /** The other pipelines of the config, for which the server must have room too. */

@@ -9,7 +9,7 @@ type LoadedSource = Required<
  * Wraps a source so that its code and client library load on first use. The package `strandline` exports every source,
  * and a program should load only those that it uses.
  *
- * @param load is called once for each pipeline that has `defaults`, and once for all others
+ * @param load is called once for each pipeline that has a SQL store, and once for all other callers
  */
 export function sourceOnDemand(
   name: string,

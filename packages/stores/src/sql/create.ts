@@ -35,7 +35,7 @@ export function deadLetters(options: DeadLettersOptions): DeadLetterStore {
   return openStore(validate(options));
 }
 
-/** The store that `defaults` implies. It creates its schema if the user may, so an administrator's URL needs no set-up. */
+/** The store of a config without `deadLetters`. It creates its schema if the user may, so an administrator's URL needs no set-up. */
 export function impliedStore(options: DeadLettersOptions): DeadLetterStore {
   return openStore({ ...validate(options), createsSchema: true });
 }

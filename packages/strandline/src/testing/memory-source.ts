@@ -5,6 +5,7 @@ import {
   restoreEvent,
   SNAPSHOT_PREFIX,
   StrandlineError,
+  WITHOUT_STORE,
   type EventRecord,
   type LogReader,
   type LogReaderRequest,
@@ -39,6 +40,7 @@ const rank = (position: Position): number => (position.startsWith(SNAPSHOT_PREFI
 const compare = (a: Position, b: Position): number => rank(a) - rank(b);
 
 class MemoryLog implements MemorySource {
+  readonly [WITHOUT_STORE] = true;
   readonly name = 'memory';
   readonly #identity: SourceIdentity = { kind: 'memory', log: randomUUID() };
   readonly #records: EventRecord[] = [];

@@ -15,7 +15,6 @@ import {
 import { SILENT_LOG } from './context.js';
 import type { TestEventOptions } from './event.js';
 import { memorySource } from './memory-source.js';
-import { withProtections } from './store-options.js';
 
 type Options = PipelineOptions | BatchPipelineOptions | ThreadedPipelineOptions;
 
@@ -78,7 +77,7 @@ export async function runPipeline(
   const pipeline = definePipeline({
     log: SILENT_LOG,
     breaker: false,
-    ...withReportsIn(reported, withProtections(options)),
+    ...withReportsIn(reported, options),
     name,
     retry: { initialDelay: 0, ...options.retry },
     source,

@@ -1,8 +1,5 @@
-import { PROTECTIONS } from '@strandline/pipeline';
-
-interface Options {
-  readonly defaults?: string;
-}
+import { WITHOUT_STORE, type Source } from '@strandline/core';
+import { overlay } from '@strandline/pipeline';
 
 const NEED_STORE = [
   'deadLetters',
@@ -15,12 +12,8 @@ const NEED_STORE = [
   'prune',
 ];
 
-/** Replaces `defaults` with those of its options that concern the handler. */
-export function withProtections<Given extends Options>(options: Given): Given {
-  return options.defaults === undefined ? options : { ...PROTECTIONS, ...options, defaults: undefined };
-}
-
-/** The options for a pipeline that stores and deletes nothing. */
-export function withoutStore<Given extends Options>(options: Given): Given {
-  return { ...withProtections(options), ...Object.fromEntries(NEED_STORE.map((name) => [name, undefined])) };
+/** The options for a pipeline on this source that stores and deletes nothing. */
+export function withoutStore<Given extends object>(options: Given, source: Source): Given {
+  const unset = Object.fromEntries(NEED_STORE.map((name) => [name, undefined]));
+  return { ...options, ...unset, source: Object.assign(overlay(source, {}), { [WITHOUT_STORE]: true }) };
 }

@@ -71,9 +71,8 @@ export async function testPipeline(
   const backlog = isBacklog ? new HeldBackEvents(throwaway.source) : null;
   const copy = definePipeline({
     log: SILENT_LOG,
-    ...(withoutStore(options) as PipelineOptions),
+    ...(withoutStore(options, (backlog ?? throwaway).source) as PipelineOptions),
     name,
-    source: (backlog ?? throwaway).source,
     offsets: memoryOffsets(),
     breaker: false,
     onFailure: 'halt',

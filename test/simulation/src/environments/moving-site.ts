@@ -27,15 +27,10 @@ export class MovingSite extends World {
   isBroken = true;
   /** The number of the container that has the volume. */
   host = 0;
-  readonly #defaults: '0.6' | '0.7';
   readonly #first: World['database']['contents'];
 
-  constructor(
-    { seed, log, defaults }: { seed: number; log: 'slot' | 'binlog'; defaults: '0.6' | '0.7' },
-    trace?: (line: string) => void,
-  ) {
+  constructor({ seed, log }: { seed: number; log: 'slot' | 'binlog' }, trace?: (line: string) => void) {
     super({ seed, setup: { ...PLAIN_SETUP, log }, commits: [], faults: [], commands: [] }, trace);
-    this.#defaults = defaults;
     this.#first = this.database.standby();
     // As on MariaDB, the server has another name in another container, and yet continues the log.
     const { database } = this;
@@ -59,7 +54,6 @@ export class MovingSite extends World {
     const database = { ...CONFIGURED, identify, store: () => deadLetters };
     return definePipeline({
       name: PIPELINE,
-      defaults: this.#defaults,
       source: Object.assign(new RecoverySource(this, process), { [SOURCE_DATABASE]: database }),
       offsets,
       log: this.loggerOf(process),

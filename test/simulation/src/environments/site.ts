@@ -62,7 +62,7 @@ export class Site extends World {
     const database = { ...this.#sourceDatabase(process), ...options.database, store: () => deadLetters };
     return definePipeline({
       name: PIPELINE,
-      ...(this.hasDefaults ? { defaults: options.defaults ?? '0.6' } : { deadLetters, history: {} }),
+      ...(this.hasDefaults ? {} : { deadLetters, history: {} }),
       source: Object.assign(options.source ?? new RecoverySource(this, process), {
         [SOURCE_DATABASE]: database,
       }),

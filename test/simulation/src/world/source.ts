@@ -6,6 +6,7 @@ import {
   type OpenRequest,
   type Source,
   type SourceStream,
+  WITHOUT_STORE,
 } from '@strandline/core';
 import { compare, LOG_START } from './log.js';
 import type { Member } from './member.js';
@@ -17,6 +18,7 @@ const IDENTITY = { log: 'simulated' };
 
 /** A log that one process reads at a time, as with a Postgres slot or a MySQL lock. */
 export class SimulatedSource implements Source {
+  readonly [WITHOUT_STORE] = true;
   readonly name = 'simulated';
   readonly #world: World;
   readonly #member: Member;

@@ -38,7 +38,6 @@ const DEBEZIUM_COLUMNS = ['aggregatetype', 'aggregateid', 'type'];
 
 /** @param tables those that the pipeline reads, the sampled one first; empty if the table is still to be created */
 export function chooseOnGap(choice: Choice, tables: readonly TableFacts[]): GapChoice {
-  if (!choice.deadLetters) return stop('a repair needs the history');
   const [table] = tables;
   if (table === undefined) return repair(choice.snapshotOrder ?? ['created_at'], false);
   const deletion = tables.map(deletionSign).find((sign) => sign !== null);

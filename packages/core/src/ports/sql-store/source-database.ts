@@ -6,12 +6,14 @@ import type { SourceIdentity } from '../offsets/source-identity.js';
 import type { Source } from '../source/source.js';
 
 /*
- * What `postgres()` and `mysql()` offer beyond the port `Source`, for the option `defaults`, for `setup` and for `testPipeline`.
+ * What `postgres()` and `mysql()` offer beyond the port `Source`, for their SQL store and environment, for `setup` and for `testPipeline`.
  * None of it is public. The symbols are registered, because a config and a command may load different copies of this package.
  */
 
 export const SOURCE_DATABASE: unique symbol = Symbol.for('strandline.sourceDatabase');
-/** A pipeline with `defaults` adds this member to each request. A user's wrapper of the source passes it on unawares. */
+/** A source that has this member runs without a SQL store, unless `deadLetters` names one. It is for the helpers for tests. */
+export const WITHOUT_STORE: unique symbol = Symbol.for('strandline.withoutStore');
+/** A pipeline with a SQL store adds this member to each request. A user's wrapper of the source passes it on unawares. */
 export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefaults');
 /** Likewise, an operation adds a signal that aborts when it ends. Its requests then share their sessions with one server. */
 export const SOURCE_OPERATION: unique symbol = Symbol.for('strandline.sourceOperation');
@@ -30,11 +32,9 @@ export interface OperationCheckpoints {
 
 export interface SourceDefaults {
   readonly pipeline: string;
-  /** The set has protections that could stop a working program. */
-  readonly isGuarded?: boolean;
   /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
   savedIdentity(pipeline: string): Promise<SourceIdentity | null>;
-  /** The offset that the pipeline has from before `defaults`, if it is another database's. */
+  /** The pipeline's offset under its plain name, if it is another database's. */
   sharedOffset(): Promise<OffsetSeed | null>;
 }
 
@@ -127,6 +127,10 @@ export interface NotesOnce {
 
 export function databaseOf(source: unknown): SourceDatabase | undefined {
   return (source as { readonly [SOURCE_DATABASE]?: SourceDatabase } | null | undefined)?.[SOURCE_DATABASE];
+}
+
+export function needsStore(source: unknown): boolean {
+  return !(WITHOUT_STORE in Object(source));
 }
 
 /** The option `schema` of `deadLetters()`; null without it, and undefined for a user's own store. */

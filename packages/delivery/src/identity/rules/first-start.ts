@@ -20,8 +20,8 @@ export function otherStore(_intent: Intent, facts: Facts): Objection | null {
   return {
     refuses: true,
     code: 'PIPELINE_STORE_BEHIND',
-    problem: `The pipeline ${pipeline} has its dead letters and progress among the application's tables, and not where defaults looks for them.`,
-    remedy: `Keep deadLetters in the config, beside defaults, with the options { ${database}: { url } }.`,
+    problem: `The pipeline ${pipeline} has its dead letters and progress among the application's tables, and the config does not name that SQL store.`,
+    remedy: `Keep deadLetters in the config, with the options { ${database}: { url } }.`,
   };
 }
 

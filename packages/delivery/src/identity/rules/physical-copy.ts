@@ -30,16 +30,15 @@ export function physicalCopy(intent: Intent, facts: Facts): Objection | null {
   if (address === undefined || config.isVolatile) return null;
   if ((intent === 'stop' || intent === 'change') && 'cause' in facts.comparison) return null;
   const owner = facts.lastOwner;
-  if (owner instanceof StrandlineError) return unknown(intent, facts, owner);
+  if (owner instanceof StrandlineError) return unknown(intent, owner);
   if (owner === null || owner.address === address) return null;
-  if (!config.isGuarded && (owner.address === undefined || !owner.isRecent)) return null;
   const server = facts.runningServer;
-  if (server instanceof StrandlineError) return unknown(intent, facts, server);
+  if (server instanceof StrandlineError) return unknown(intent, server);
   if (owner.server === server) return null;
 
   if (owner.fencedAddress === address || owner.fencedServer === server)
     return objection(facts, `was assigned to ${serverOf(owner)} when a failover was declared`, 'declared');
-  if (config.isGuarded && facts.wasRefused)
+  if (facts.wasRefused)
     return objection(facts, `belongs to ${serverOf(owner)}: an earlier attempt found it being saved`);
   // The clock excuses only an offset of an older release, for which every upgrade would otherwise wait.
   if (!owner.isCommitted || (owner.address === undefined && !owner.isRecent)) return null;
@@ -60,22 +59,19 @@ export function physicalCopy(intent: Intent, facts: Facts): Objection | null {
  */
 export function copiedVolume(_intent: Intent, facts: Facts): Objection | null {
   const { formerOwner: owner, address, config } = facts;
-  const { pipeline, isGuarded } = config;
+  const { pipeline } = config;
   if (owner?.address === undefined || owner.address === address) return null;
-  const wasRefused = isGuarded && facts.wasRefused;
-  if (!wasRefused && (!owner.isRecent || (isGuarded && !facts.isFormerBeingSaved))) return null;
-  const seen = isGuarded ? 'still runs' : 'ran in the last minutes';
+  const { wasRefused } = facts;
+  if (!wasRefused && (!owner.isRecent || !facts.isFormerBeingSaved)) return null;
   return {
-    refuses: isGuarded,
+    refuses: true,
     isLasting: true,
-    problem: `This database has the progress of the pipeline ${pipeline} on ${serverOf(owner)}, where ${wasRefused ? 'an earlier attempt found it running' : `it ${seen}`}. Both would deliver the events that were waiting there.`,
+    problem: `This database has the progress of the pipeline ${pipeline} on ${serverOf(owner)}, where ${wasRefused ? 'an earlier attempt found it running' : 'it still runs'}. Both would deliver the events that were waiting there.`,
     ...question(
       'Has this server replaced that one, or is it a copy?',
       [
         'this server has replaced that one, as in a failover',
-        isGuarded
-          ? advise`stop the pipeline there, and run ${strandline('verify', '--repair', '--failover')}.`
-          : 'stop the pipeline there.',
+        advise`stop the pipeline there, and run ${strandline('verify', '--repair', '--failover')}.`,
       ],
       [COPY, resettingDatabase(pipeline)],
     ),
@@ -93,9 +89,9 @@ function isHere(intent: Intent, facts: Facts, { address, server }: Owner): boole
 }
 
 /** A start asks again at its claim. Other commands work on the SQL store, and resetting is the remedy for an unreadable offset. */
-function unknown(intent: Intent, { config }: Facts, error: StrandlineError): null {
+function unknown(intent: Intent, error: StrandlineError): null {
   const mayGoOn = ['start', 'stop', 'change'].includes(intent) || error.code === 'OFFSETS_CORRUPT';
-  if (config.isGuarded && !mayGoOn) throw error;
+  if (!mayGoOn) throw error;
   return null;
 }
 
@@ -119,16 +115,12 @@ export function separatingCopy({ pipeline, offsetsVariable, hasOwnStore }: Confi
 }
 
 function objection({ config, address }: Facts, state: string, cause?: 'declared'): Objection {
-  const { pipeline, offsetStore, isGuarded } = config;
-  const replace = isGuarded
-    ? advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`
-    : 'stop the pipeline there.';
+  const { pipeline, offsetStore } = config;
+  const replace = advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`;
   return {
-    refuses: isGuarded,
+    refuses: true,
     isLasting: true,
-    problem:
-      `The offset of the pipeline ${pipeline} in ${offsetStore} ${state}. This config connects to ${String(address)}.` +
-      (isGuarded ? '' : " It can stop the pipeline there, which defaults: '0.7' prevents."),
+    problem: `The offset of the pipeline ${pipeline} in ${offsetStore} ${state}. This config connects to ${String(address)}.`,
     ...question(
       'Has this server replaced that one, or is it a copy?',
       ...(cause === 'declared'

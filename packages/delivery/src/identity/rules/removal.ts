@@ -17,17 +17,6 @@ export function offsetOfAnotherServer(_intent: Intent, { savedElsewhere }: Facts
   };
 }
 
-/** Without the random part of '0.7', servers from one machine image have one name for their offsets. */
-export function sharedName(_intent: Intent, facts: Facts): Objection | null {
-  if (facts.config.isGuarded || facts.savedElsewhere?.canLeave !== false) return null;
-  return {
-    refuses: false,
-    problem: `The offset ${facts.savedElsewhere.name} may be that of another server from the same machine image or disk.`,
-    remedy:
-      "If this is another environment, give it defaults: '0.7' or its own keyPrefix, and do not reset it before.",
-  };
-}
-
 export function offsetInUse(_intent: Intent, { nameInUse }: Facts): Objection | null {
   if (nameInUse === null) return null;
   return {

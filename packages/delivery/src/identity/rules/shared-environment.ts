@@ -23,7 +23,7 @@ type Database = NonNullable<Facts['urlDatabase']>;
 
 const MOVED = advise`make sure that no application uses the old outbox, rename that table if it still exists, and run ${strandline('verify', '--repair')}.`;
 const SEPARATE =
-  "name the outbox table without its database, and replace deadLetters with defaults: '0.7', as in the config that init writes.";
+  'name the outbox table without its database, and remove deadLetters, as in the config that init writes.';
 
 /** Keeps a process of one environment away from another's pipeline. */
 export function sharedEnvironment(intent: Intent, facts: Facts): Objection | null {

@@ -24,9 +24,7 @@ export function otherTables(_intent: Intent, { startingLine, config }: Facts): O
     refuses: true,
     code: 'PIPELINE_CONFIG',
     problem: `The config names ${startingLine.unseen.join(', ')}, but the set-up was made for other tables. A first start would skip the rows that were written since.`,
-    ...(config.isGuarded
-      ? question('Which rows of the outbox are to be delivered?', ...allOrNone(config))
-      : advise`If the outbox has rows that must be delivered, give the source ${snapshotOption(config)} for this start. Then run ${strandline('setup')} again.`),
+    ...question('Which rows of the outbox are to be delivered?', ...allOrNone(config)),
   };
 }
 
@@ -40,7 +38,7 @@ export function changedTable(_intent: Intent, facts: Facts): Objection | null {
     newEnvironment(config, 'It keeps the starting line.'),
   ];
   return {
-    refuses: config.isGuarded,
+    refuses: true,
     problem: `${changeText(change)} The first start of ${config.pipeline} cannot tell which rows are new.`,
     ...question(
       'Which rows of the outbox are to be delivered?',
@@ -69,7 +67,7 @@ export function copiedRows(_intent: Intent, facts: Facts): Objection | null {
       ? `This database may have replaced the one whose offset is ${former?.offsetName ?? ''} in ${config.offsetStore}.`
       : changeText(change);
   return {
-    refuses: config.isGuarded,
+    refuses: true,
     problem: `The outbox was empty at the set-up of ${config.pipeline}, but row ${facts.rowBeforeSetup} is dated before that. ${sign} If the rows came with a move or a restore, a first start delivers them all again.`,
     ...question(
       'Where do these rows come from?',

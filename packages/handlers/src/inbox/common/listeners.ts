@@ -1,4 +1,4 @@
-import { IS_GUARDED, type HandlerDiagnosisRequest } from '@strandline/core';
+import type { HandlerDiagnosisRequest } from '@strandline/core';
 
 /** Adds listeners to the application's pool, and returns the function that removes them. */
 export type Listen = () => () => void;
@@ -18,17 +18,11 @@ export function oncePerPool<Pool extends object>(add: (pool: Pool) => () => void
   };
 }
 
-/**
- * The listeners of one inbox, from its creation until all pipelines that have opened it have stopped.
- *
- * Some of them keep a lost connection from ending the process. A program may rely on that after the stop too, so they stay unless
- * its pipeline has the newest `defaults`.
- */
+/** The listeners of one inbox, from its creation until all pipelines that have opened it have stopped. */
 export class Listeners {
   readonly #all: readonly Listen[];
   readonly #pipelines = new Set<AbortSignal>();
   #removals: (() => void)[] | null = null;
-  #mustStay = false;
 
   constructor(all: readonly (Listen | undefined)[]) {
     this.#all = all.filter((listen) => listen !== undefined);
@@ -41,7 +35,6 @@ export class Listeners {
   }
 
   open(request: HandlerDiagnosisRequest): void {
-    this.#mustStay ||= !(IS_GUARDED in request);
     this.#pipelines.add(request.signal);
     this.add();
   }
@@ -49,7 +42,7 @@ export class Listeners {
   readonly close = (): void => {
     if (this.#pipelines.size === 0) return;
     for (const stopping of this.#pipelines) if (stopping.aborted) this.#pipelines.delete(stopping);
-    if (this.#pipelines.size > 0 || this.#mustStay) return;
+    if (this.#pipelines.size > 0) return;
     for (const remove of this.#removals ?? []) remove();
     this.#removals = null;
   };

@@ -4,9 +4,9 @@ import { PipelineError } from '@strandline/delivery';
 import { describeIssues } from '@strandline/outbox';
 
 type EventErrorCode =
-  /** The payload does not match its route's schema. Fix the schema and retry the event, or fix the producer and skip it. With `defaults`, each new owner retries it once. */
+  /** The payload does not match its route's schema. Fix the schema and retry the event, or fix the producer and skip it. Each new owner retries it once. */
   | 'EVENT_PAYLOAD'
-  /** The event's type has no route. Add a route or set `unknown: 'ignore'`, then retry the event. With `defaults`, each new owner retries it once. */
+  /** The event's type has no route. Add a route or set `unknown: 'ignore'`, then retry the event. Each new owner retries it once. */
   | 'EVENT_TYPE';
 
 /** An event that a router cannot hand to a handler. It is permanent, because the event cannot change. */

@@ -99,7 +99,7 @@ export async function planRemoval(
     resources.push(...records.map((one) => (clearsShared ? { ...one, shared: undefined } : one)));
   }
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
-  // With `defaults`, an offset's full name includes a scope that is kept in the SQL store. That store's rows are
+  // An offset's full name includes a scope that is kept in the SQL store. That store's rows are
   // removed before the offsets, so the full names are resolved now.
   const pinned = (some: readonly string[]): Promise<string[]> =>
     Promise.all(some.map(async (one) => (await environment?.pinnedName(one)) ?? one));

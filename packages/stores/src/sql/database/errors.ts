@@ -40,7 +40,7 @@ export function problemOf({ message, remedy }: LettersError): string {
 }
 
 /**
- * The remedy for missing tables or grants. `setup` repairs the store that `defaults` implies. Any other may be in a database that it never sees.
+ * The remedy for missing tables or grants. `setup` repairs the store of a config without `deadLetters`. Any other may be in a database that it never sees.
  */
 export function setUpOr(
   { createsSchema }: { readonly createsSchema?: boolean },

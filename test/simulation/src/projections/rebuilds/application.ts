@@ -100,13 +100,14 @@ export class Application {
     if (share === true)
       for (const handler of [options.handle, options.handlers.named]) markAsSharing(handler, paceOf(process));
     const parsed = parsePipelineOptions(batch === 'none' ? options : { ...options, batch: BATCHES[batch] });
-    if (areRoutes !== true) return { process, pipeline: pipelineOf(parsed) };
-    // A row that the live handler cannot handle is parked, pending or skipped, so none is a reason to refuse a rebuild.
-    setRouteCheck(options.handle, (event) =>
-      Promise.resolve(isBroken(this.#rowOf(event), world) ? 'it is broken' : null),
-    );
-    setRouteCheck(options.handlers.named, () => Promise.resolve(null));
-    return { process, pipeline: pipelineOf({ ...parsed, defaults: '0.6' }) };
+    if (areRoutes === true) {
+      // A row that the live handler cannot handle is parked, pending or skipped, so none is a reason to refuse a rebuild.
+      setRouteCheck(options.handle, (event) =>
+        Promise.resolve(isBroken(this.#rowOf(event), world) ? 'it is broken' : null),
+      );
+      setRouteCheck(options.handlers.named, () => Promise.resolve(null));
+    }
+    return { process, pipeline: pipelineOf(parsed) };
   }
 
   /** An owner that gives up a killed rebuild leaves its keys waiting, so it must not do so where a restart would work. */

@@ -63,7 +63,7 @@ export interface Handlers {
   readonly reportsFailures: boolean;
   /** They have `shareTransactions`. */
   readonly share?: boolean;
-  /** They are routes in a pipeline with `defaults`: a rebuild checks its events first, and a new owner retries the parked keys. */
+  /** They are routes: a rebuild checks its events first, and a new owner retries the parked keys. */
   readonly areRoutes?: boolean;
 }
 
