@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import type { Offset } from '@strandline/core';
-import { TestLog, waitUntil } from '@strandline/test-kit';
+import { storedName, TestLog, waitUntil } from '@strandline/test-kit';
 import {
   memoryOffsets,
   StrandlineError,
@@ -34,6 +34,11 @@ export abstract class Stage<Args extends unknown[]> implements AsyncDisposable {
   /** The options that all pipelines share. */
   get shared(): { readonly offsets: OffsetStore; readonly log: TestLog } {
     return { offsets: memoryOffsets({ storage: this.storage }), log: this.log };
+  }
+
+  /** The offset of a pipeline or replay, whatever the scope of its stored name. */
+  savedOffset(name: string): Offset | undefined {
+    return this.storage.get(storedName(this.storage.keys(), name));
   }
 
   /** Stops it at the end of the test. */
