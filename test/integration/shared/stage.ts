@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import type { Offset } from '@strandline/core';
-import { storedName, TestLog, waitUntil } from '@strandline/test-kit';
+import { offsetName, TestLog, waitUntil } from '@strandline/test-kit';
 import {
   memoryOffsets,
   StrandlineError,
@@ -38,7 +38,7 @@ export abstract class Stage<Args extends unknown[]> implements AsyncDisposable {
 
   /** The offset of a pipeline or replay, whatever the scope of its stored name. */
   savedOffset(name: string): Offset | undefined {
-    return this.storage.get(storedName(this.storage.keys(), name));
+    return this.storage.get(offsetName(this.storage.keys(), name));
   }
 
   /** Stops it at the end of the test. */

@@ -51,7 +51,7 @@ export { MysqlTestOutbox } from './mysql-test-outbox.js';
 export { NpmPackages, type NpmPackagesOptions } from './npm-packages.js';
 export { ormPackages, ormReleases } from './orm-packages.js';
 export { offsetsWith } from './offsets-with.js';
-export { savedOffset, storedName, storedNameIn } from './saved-offset.js';
+export { offsetName, offsetNameIn, savedOffset } from './saved-offset.js';
 export { rowsInTurn, rowsOf, type OutboxRow } from './outbox-row.js';
 export type { OutboxSession } from './outbox-session.js';
 export { OutboxWriters, type WriterOptions } from './outbox-writers.js';
