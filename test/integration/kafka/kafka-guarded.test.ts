@@ -15,7 +15,7 @@ import {
   waitUntil,
   type TestKafka,
 } from '@strandline/test-kit';
-import { definePipeline, kafka, memoryOffsets, postgres, relayKafka } from 'strandline';
+import { deadLetters, definePipeline, kafka, memoryOffsets, postgres, relayKafka } from 'strandline';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 const run = promisify(execFile);
@@ -127,6 +127,7 @@ describe('brokers that ask who comes, by TLS and a password', () => {
       name: 'reader',
       source: kafka({ ...guarded.options(), topic, group: guarded.part.group(), start: 'earliest' }),
       offsets: memoryOffsets(),
+      deadLetters: deadLetters({ postgres: { url: db.url } }),
       handle: ({ key, payload }) => {
         (seen[key] ??= []).push((payload as { n: number }).n);
       },
@@ -153,11 +154,13 @@ describe('brokers that ask who comes, by TLS and a password', () => {
   });
 
   it('say no to a wrong password, which ends the start with its name and without the password', async () => {
+    await using db = await testDatabase();
     const topic = await guarded.part.topic(1);
     await using reader = definePipeline({
       name: 'reader',
       source: kafka({ ...guarded.options('wrong horse'), topic }),
       offsets: memoryOffsets(),
+      deadLetters: deadLetters({ postgres: { url: db.url } }),
       handle: () => undefined,
     });
     const failure = await reader.start().then(

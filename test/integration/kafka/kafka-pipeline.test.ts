@@ -12,7 +12,6 @@ import {
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
-  deadLetters,
   definePipeline,
   kafka,
   PermanentError,
@@ -94,7 +93,6 @@ describe('a pipeline on a topic of Kafka', () => {
   });
 
   it('keeps a key parked, and its order, across a move to another topic', async () => {
-    await using database = await testDatabase();
     await using shop = await KafkaShop.open(1);
     const handled: unknown[] = [];
     let isBroken = true;
@@ -103,7 +101,6 @@ describe('a pipeline on a topic of Kafka', () => {
         definePipeline({
           ...shop.common,
           source: kafka({ ...shop.source, topic }),
-          deadLetters: deadLetters({ postgres: { url: database.url } }),
           history: { retention: '1h', payloads: true },
           parking: { poll: 20 },
           handle({ key, payloadText }) {
@@ -140,11 +137,7 @@ describe('a pipeline on a topic of Kafka', () => {
   });
 
   it('parks a key, and works it off in the process that has its partition by then', async () => {
-    await using database = await testDatabase();
     await using shop = await KafkaShop.open(2);
-    const letters = (): { deadLetters: ReturnType<typeof deadLetters> } => ({
-      deadLetters: deadLetters({ postgres: { url: database.url } }),
-    });
     const free = gate();
     let isBroken = true;
     shop.act = ({ key }) => {
@@ -152,7 +145,7 @@ describe('a pipeline on a topic of Kafka', () => {
       if (isBroken) throw new PermanentError('no stock');
       return free.opened;
     };
-    const one = await shop.start(letters());
+    const one = await shop.start();
     await shop.produce([1, 'bad'], [1, 'bad'], [1, 'fine'], [1, 'bad'], [0, 'fine0']);
     const waiting = async (count: number): Promise<void> => {
       const look = async (): Promise<boolean> => (await one.deadLetters?.counts())?.waiting === count;
@@ -163,12 +156,12 @@ describe('a pipeline on a topic of Kafka', () => {
     expect(listed.map(({ event }) => event.position)).toEqual(['1:0', '1:1', '1:3']);
     expect(listed[0]?.failure).toMatchObject({ attempts: 1, error: { message: 'no stock' } });
 
-    const two = await shop.start(letters());
+    const two = await shop.start();
     await shop.untilHeld([one, 1], [two, 1]);
     await one.stop();
     await shop.untilHeld([two, 2]);
     await shop.produce([1, 'bad'], [1, 'fine']);
-    const desk = shop.define(letters());
+    const desk = shop.define();
     const count = async (): Promise<number | undefined> => (await desk.deadLetters?.counts())?.waiting;
     await waitUntil('the next one follows', async () => (await count()) === 4);
     isBroken = false;
@@ -176,7 +169,7 @@ describe('a pipeline on a topic of Kafka', () => {
     await shop.history.until('it is tried again', () => shop.history.isRunning('bad', 2));
 
     // The first one of it runs while its partition is given away.
-    const three = await shop.start(letters());
+    const three = await shop.start();
     await shop.produce([1, 'bad']);
     const stopping = two.stop();
     await watchFor(300, 'nobody else has it', () => !shop.history.isRunning('bad', 4));
@@ -258,11 +251,9 @@ describe('a pipeline on a topic of Kafka', () => {
 
   it('answers the command, which looks at it from outside', async () => {
     await using redis = await testRedis();
-    await using database = await testDatabase();
     await using folder = new CommandFolder();
     await using shop = await KafkaShop.open(2);
     const offsets = { url: redis.url, keyPrefix: redis.prefix };
-    const letters = { postgres: { url: database.url } };
     writeFileSync(
       folder.file(CONFIG),
       `import { deadLetters, definePipeline, kafka, redisOffsets } from 'strandline';
@@ -270,14 +261,14 @@ describe('a pipeline on a topic of Kafka', () => {
         name: '${NAME}',
         source: kafka(${JSON.stringify(shop.source)}),
         offsets: redisOffsets(${JSON.stringify(offsets)}),
-        deadLetters: deadLetters(${JSON.stringify(letters)}),
+        deadLetters: deadLetters(${JSON.stringify(shop.store)}),
         handle() {},
       });`,
     );
     shop.act = ({ key }) => {
       if (key === 'bad') throw new PermanentError('no stock');
     };
-    const live = await shop.start({ offsets: redisOffsets(offsets), deadLetters: deadLetters(letters) });
+    const live = await shop.start({ offsets: redisOffsets(offsets) });
     await shop.untilHeld([live, 2]);
     await shop.produce([0, 'a'], [1, 'bad'], [1, 'bad'], [0, 'b'], [1, 'c']);
     await waitUntil('all is saved', () => live.status().savedWatermark === '0:1 1:2');
@@ -439,7 +430,7 @@ describe('a pipeline on a topic of Kafka', () => {
       return shop.topic;
     };
     const handle = relayKafka({ brokers: shop.kafka.brokers, topic, transactionalId: shop.topic });
-    await shop.keep(definePipeline({ ...shop.common, name: 'relay', source, handle })).start();
+    await shop.keep(definePipeline({ ...shop.shared, name: 'relay', source, handle })).start();
     shop.act = (event) => relayed.push(partsOf(event));
     await shop.start();
     await insertRows(database.pool, [{ key: 'ä', payload: '{"total":1}' }]);

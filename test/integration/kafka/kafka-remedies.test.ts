@@ -33,9 +33,10 @@ test(
         .catch((thrown: unknown) => thrown)) as StrandlineError;
       writeFileSync(
         folder.file(CONFIG),
-        `import { definePipeline, kafka, redisOffsets } from 'strandline';
+        `import { deadLetters, definePipeline, kafka, redisOffsets } from 'strandline';
       export default ['${NAME}', 'second'].map((name) => definePipeline({
-        name, source: kafka(${JSON.stringify(source)}), offsets: redisOffsets(${JSON.stringify(offsets)}), handle() {} }));`,
+        name, source: kafka(${JSON.stringify(source)}), offsets: redisOffsets(${JSON.stringify(offsets)}),
+        deadLetters: deadLetters(${JSON.stringify(shop.store)}), handle() {} }));`,
       );
       const answer = await folder.ask([...(error.commands?.at(-1)?.args ?? []), '--yes']);
       expect(answer.code, error.message + answer.stderr).toBe(0);

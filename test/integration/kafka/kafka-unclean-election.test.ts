@@ -1,6 +1,6 @@
 import { readPart, type Offset, type OffsetStore } from '@strandline/core';
-import { kafkaCluster, TestLog, waitUntil } from '@strandline/test-kit';
-import { definePipeline, kafka, memoryOffsets, type Pipeline } from 'strandline';
+import { kafkaCluster, testDatabase, TestLog, waitUntil } from '@strandline/test-kit';
+import { deadLetters, definePipeline, kafka, memoryOffsets, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 
 const TOPIC = 'orders';
@@ -24,6 +24,7 @@ describe('completeness, when a replica that was behind has become the leader', (
     { timeout: 240_000 },
     async () => {
       await using cluster = await kafkaCluster({ 'unclean.leader.election.interval.ms': '500' });
+      await using db = await testDatabase();
       const [leader, follower] = cluster.nodes;
       await cluster.admin.createTopics({
         topics: [TOPIC],
@@ -47,6 +48,7 @@ describe('completeness, when a replica that was behind has become the leader', (
           name: 'shop',
           source: kafka({ brokers: cluster.brokers, topic: TOPIC, sessionTimeout: 6_000 }),
           offsets,
+          deadLetters: deadLetters({ postgres: { url: db.url } }),
           log: new TestLog(),
           handle: ({ key }) => void handled.push(key),
         });

@@ -1,10 +1,11 @@
-import { testKafka, uniqueName, waitUntil } from '@strandline/test-kit';
+import { testDatabase, testKafka, uniqueName, waitUntil } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { CommandFolder } from '../shared/strandline-command.js';
 
 test('strandline.yaml relays the filtered events of a topic, and commits past the others', async () => {
   await using kafka = await testKafka();
+  await using db = await testDatabase();
   await using folder = new CommandFolder();
   const [from, to, group] = [await kafka.topic(2), await kafka.topic(1), kafka.group()];
   writeFileSync(
@@ -14,6 +15,9 @@ source:
   kafka: { brokers: \${BROKERS}, topic: ${from}, group: ${group}, fetchBytes: 64KB }
 offsets:
   file: { directory: offsets }
+deadLetters:
+  postgres:
+    url: \${STORE_URL}
 filter: { types: [wanted] }
 batch: { across: keys }
 handle:
@@ -26,7 +30,7 @@ handle:
     { partition: 0, key: 'a', value: '2', headers: { eventType: 'other' } },
     { partition: 1, key: 'b', value: '3', headers: { eventType: 'other' } },
   ]);
-  const run = folder.start(['run'], { env: { BROKERS: kafka.brokers.join(',') } });
+  const run = folder.start(['run'], { env: { BROKERS: kafka.brokers.join(','), STORE_URL: db.url } });
   await run.says('ready: running');
   await waitUntil('all three records are committed', async () => {
     const committed = await kafka.committed(group, from);

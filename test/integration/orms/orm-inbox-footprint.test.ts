@@ -3,14 +3,7 @@ import type { EventEmitter } from 'node:events';
 import { ormPackages, TcpProxy, TestLog, waitUntil } from '@strandline/test-kit';
 import mysql from 'mysql2/promise';
 import pg from 'pg';
-import {
-  deadLetters,
-  definePipeline,
-  inbox,
-  memoryOffsets,
-  type InboxAdapter,
-  type Pipeline,
-} from 'strandline';
+import { definePipeline, inbox, memoryOffsets, type InboxAdapter, type Pipeline } from 'strandline';
 import { memorySource, runPipeline } from 'strandline/testing';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { context, outboxEvent, type Handle, type InboxDatabase } from '../shared/inbox-database.js';
@@ -61,18 +54,14 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
   );
 
   /** Starts a pipeline, and waits until it has handled an event. */
-  async function started(handle: Handle, defaults: '0.6' | '0.7'): Promise<Pipeline> {
+  async function started(handle: Handle): Promise<Pipeline> {
     const source = memorySource();
     source.append({ key: 'k', payload: { cents: 1 } });
     const pipeline = definePipeline({
       name: randomUUID(),
-      defaults,
       source,
       offsets: memoryOffsets(),
       handle,
-      deadLetters: deadLetters(
-        kind === 'postgres' ? { postgres: { url: db.url } } : { mysql: { url: db.url } },
-      ),
       log: new TestLog(),
     });
     await pipeline.start();
@@ -86,31 +75,24 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
       .map((name) => `${String(name)} ${String(pool.listenerCount(name))}`)
       .join();
 
-  test.each(['0.6', '0.7'] as const)(
-    "a pool's listeners go with the last pipeline only under the defaults 0.7 (%s)",
-    async (defaults) => {
-      const pool = kind === 'postgres' ? new pg.Pool({ connectionString: db.url }) : mysql.createPool(db.url);
-      await using _ = { [Symbol.asyncDispose]: () => pool.end() };
-      const before = listenersOf(pool);
-      const make = () => inbox(pool as pg.Pool, () => undefined, { table: 'of_pool' });
-      const [shared, other] = [make(), make()];
-      const during = listenersOf(pool);
-      const pipelines = [
-        await started(shared, defaults),
-        await started(shared, defaults),
-        await started(other, defaults),
-      ];
-      const found: string[] = [];
-      for (const pipeline of pipelines.toReversed()) {
-        await pipeline.stop();
-        found.push(listenersOf(pool));
-      }
-      expect(during).not.toBe(before);
-      expect(found).toEqual([during, during, defaults === '0.7' ? before : during]);
-      await shared(outboxEvent(randomUUID()), context());
-      expect(listenersOf(pool)).toBe(during);
-    },
-  );
+  test("a pool's listeners go with the last pipeline", async () => {
+    const pool = kind === 'postgres' ? new pg.Pool({ connectionString: db.url }) : mysql.createPool(db.url);
+    await using _ = { [Symbol.asyncDispose]: () => pool.end() };
+    const before = listenersOf(pool);
+    const make = () => inbox(pool as pg.Pool, () => undefined, { table: 'of_pool' });
+    const [shared, other] = [make(), make()];
+    const during = listenersOf(pool);
+    const pipelines = [await started(shared), await started(shared), await started(other)];
+    const found: string[] = [];
+    for (const pipeline of pipelines.toReversed()) {
+      await pipeline.stop();
+      found.push(listenersOf(pool));
+    }
+    expect(during).not.toBe(before);
+    expect(found).toEqual([during, during, before]);
+    await shared(outboxEvent(randomUUID()), context());
+    expect(listenersOf(pool)).toBe(during);
+  });
 
   test.runIf(kind === 'postgres')("Drizzle's pool and its connections keep no listener", async () => {
     await using app = await openApp('drizzle', db.url, { connections: 1 });

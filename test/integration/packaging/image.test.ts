@@ -15,7 +15,6 @@ const OFFSETS = '/var/lib/strandline';
 const TOKEN = 'a-token-of-the-console-with-enough-characters';
 
 const yamlConfig = (directory = OFFSETS): string => `name: shop
-defaults: '0.7'
 source:
   postgres:
     url: \${STRANDLINE_DATABASE_URL}
@@ -34,7 +33,6 @@ const TYPESCRIPT = {
 import { Sender } from './sender.js';
 export default definePipeline({
   name: 'shop',
-  defaults: '0.7',
   source: postgres({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
   offsets: fileOffsets({ directory: '${OFFSETS}' }),
   handle: (event) => new Sender().send(event.key),

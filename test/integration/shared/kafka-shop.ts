@@ -2,16 +2,25 @@ import type { OutboxEvent } from '@strandline/core';
 import {
   MemoryHistory,
   recorded,
+  testDatabase,
   testKafka,
   waitUntil,
   type CommittedOffset,
+  type TestDatabase,
   type TestKafka,
 } from '@strandline/test-kit';
-import { definePipeline, kafka, type KafkaOptions, type Pipeline, type PipelineOptions } from 'strandline';
+import {
+  deadLetters,
+  definePipeline,
+  kafka,
+  type KafkaOptions,
+  type Pipeline,
+  type PipelineOptions,
+} from 'strandline';
 import { Stage } from './stage.js';
 
 type Settings = Partial<Omit<PipelineOptions, 'name' | 'log' | 'handle'>>;
-type Common = Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'log' | 'retry'>;
+type Common = Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'deadLetters' | 'log' | 'retry'>;
 
 export const NAME = 'shop';
 
@@ -26,12 +35,13 @@ export class KafkaShop extends Stage<[settings?: Settings]> {
 
   static async open(partitions: number): Promise<KafkaShop> {
     const server = await testKafka();
-    return new KafkaShop(server, await server.topic(partitions));
+    return new KafkaShop(server, await server.topic(partitions), await testDatabase());
   }
 
   private constructor(
     readonly kafka: TestKafka,
     readonly topic: string,
+    private readonly db: TestDatabase,
   ) {
     super(kafka);
     this.#group = kafka.group();
@@ -42,12 +52,18 @@ export class KafkaShop extends Stage<[settings?: Settings]> {
     return { brokers, topic: this.topic, group: this.#group, sessionTimeout: 6_000 };
   }
 
+  /** The argument of `deadLetters()`. */
+  get store(): { readonly postgres: { readonly url: string } } {
+    return { postgres: { url: this.db.url } };
+  }
+
   /** What every process of the pipeline has. */
   get common(): Common {
     return {
       name: NAME,
       source: kafka(this.source),
       ...this.shared,
+      deadLetters: deadLetters(this.store),
       retry: { initialDelay: 1, maxDelay: 20 },
     };
   }
@@ -114,9 +130,10 @@ export class KafkaShop extends Stage<[settings?: Settings]> {
     return faults;
   }
 
-  override [Symbol.asyncDispose](): Promise<void> {
+  override async [Symbol.asyncDispose](): Promise<void> {
     this.act = () => undefined;
-    return super[Symbol.asyncDispose]();
+    await using _ = this.db;
+    await super[Symbol.asyncDispose]();
   }
 }
 

@@ -1,5 +1,6 @@
 /** An application that uses every client library and the console. The tests run it in bundles, in Jest and on each Node. */
 import {
+  deadLetters,
   definePipeline,
   fileOffsets,
   kafka,
@@ -44,6 +45,7 @@ export async function deliver(servers: Servers): Promise<{ keys: string[]; hasCo
       name: `${name}_kafka`,
       source: kafka({ brokers, topic, group }),
       offsets: memoryOffsets(),
+      deadLetters: deadLetters({ postgres: { url: servers.postgres } }),
       handle,
     }),
     definePipeline({
