@@ -5,6 +5,7 @@ import {
   idsOf,
   PipelineRuns,
   rowsInTurn,
+  savedOffset,
   testOutbox,
   waitUntil,
   type CommittedEvent,
@@ -15,6 +16,8 @@ import { fileOffsets } from 'strandline';
 import { describe, expect, test } from 'vitest';
 
 const rows = 5_000;
+/** Without `maxPerKey`, the queue of the slow key would overflow to the dead-letter table, and leave no gaps. */
+const GAPS = { name: 'few', behaviour: { hold: ['slow'] }, tuning: { maxPerKey: rows } };
 
 /** One row of the slow key, then many of others. */
 function slowOneFirst(): OutboxRow[] {
@@ -26,10 +29,10 @@ function alternating(): OutboxRow[] {
   return rowsInTurn(rows / 2, 100).flatMap((row) => [{ key: 'slow' }, row]);
 }
 
-async function savedOffset(runs: PipelineRuns, pipeline: string): Promise<Offset> {
+async function offsetOf(runs: PipelineRuns, pipeline: string): Promise<Offset> {
   if (runs.offsets.kind !== 'file') throw new Error('The offsets of this test lie in files.');
   await using store = fileOffsets({ directory: runs.offsets.directory });
-  const offset = await store.load(pipeline);
+  const offset = await savedOffset(store, pipeline);
   if (offset === null) throw new Error('Nothing was saved.');
   return offset;
 }
@@ -71,12 +74,12 @@ describe.each(databaseKinds)(
         await history.until('many are settled', () => history.ids('succeeded', run).length > 500);
         const early = new Set(history.ids('succeeded', run));
         await waitUntil('they are saved, above the watermark', async () => {
-          const saved = await savedOffset(runs, 'few');
+          const saved = await offsetOf(runs, 'few');
           return committed.every((event) => !early.has(event.id) || isSettledIn(outbox, saved, event));
         });
         await life.kill();
         const started = new Set(history.refresh().ids('started'));
-        const offset = await savedOffset(runs, 'few');
+        const offset = await offsetOf(runs, 'few');
         const unsaved = new Set(
           committed.filter((event) => !isSettledIn(outbox, offset, event)).map(({ id }) => id),
         );
@@ -110,14 +113,14 @@ describe.each(databaseKinds)(
       async (_, insert, slow) => {
         await using outbox = await testOutbox(kind);
         const witness = await outbox.witness();
-        await using runs = await PipelineRuns.prepare(outbox, { name: 'few', behaviour: { hold: ['slow'] } });
+        await using runs = await PipelineRuns.prepare(outbox, GAPS);
         const { history } = runs;
         const first = await runs.start();
         await outbox.insertInOneTransaction(insert());
         await history.untilSucceeded(rows - slow);
         await first.untilStatus('all of it is saved', (status) => status.unsaved === 0);
         await first.kill();
-        expect((await savedOffset(runs, 'few')).completed.length).toBe(slow);
+        expect((await offsetOf(runs, 'few')).completed.length).toBe(slow);
 
         const second = await runs.start();
         await history.until('the slow one runs again', () => history.isRunning('slow', 2));
@@ -141,7 +144,7 @@ describe.each(databaseKinds)(
       test('and none of what an earlier owner had settled further on than the next one had read when it died too', async () => {
         await using outbox = await testOutbox(kind);
         const witness = await outbox.witness();
-        await using runs = await PipelineRuns.prepare(outbox, { name: 'few', behaviour: { hold: ['slow'] } });
+        await using runs = await PipelineRuns.prepare(outbox, GAPS);
         const { history } = runs;
         const first = await runs.start();
         await outbox.insertInOneTransaction(alternating());
@@ -150,7 +153,7 @@ describe.each(databaseKinds)(
         await first.kill();
 
         // It reads no further than its window, settles something, saves and dies.
-        const second = await runs.start({ tuning: { window: { events: 50 } } });
+        const second = await runs.start({ tuning: { ...GAPS.tuning, window: { events: 50 } } });
         await second.untilStatus('it reads no further', (status) => status.paused === 'window');
         await history.until('the slow one runs again', () => history.isRunning('slow', 2));
         second.step('slow');
@@ -159,7 +162,7 @@ describe.each(databaseKinds)(
           ({ settled, unsaved }) => settled === 1 && unsaved === 0,
         );
         await second.kill();
-        expect((await savedOffset(runs, 'few')).completed.length).toBe(rows / 2 - 1);
+        expect((await offsetOf(runs, 'few')).completed.length).toBe(rows / 2 - 1);
 
         const third = await runs.start({ behaviour: {} });
         await history.untilSucceeded(rows);

@@ -4,6 +4,8 @@ import { startRedis } from '@strandline/servers';
 import {
   databaseKinds,
   MemoryHistory,
+  offsetName,
+  offsetNameIn,
   offsetsWith,
   onceEach,
   rowsInTurn,
@@ -80,6 +82,7 @@ describe.each(databaseKinds)(
         handle: new ScriptedHandler(history.record, { delay: 10, jitter: true }).handle,
       });
       await pipeline.start();
+      const key = `${keys.prefix}:{${await offsetNameIn(store, 'forward')}}:offset`;
 
       let isRedisAway = false;
       const unlessAway = (fault: string): string | null => (isRedisAway ? null : fault);
@@ -91,7 +94,6 @@ describe.each(databaseKinds)(
         if (released !== null && !isBehind(released, acknowledgedLast))
           return `${released} is released, ${acknowledgedLast} was saved`;
         if (isRedisAway) return null;
-        const key = `${keys.prefix}:{forward}:offset`;
         const saved = await keys.client.hget(key, 'watermark').catch(() => null);
         if (saved === null) return unlessAway('there is no offset in Redis');
         if (released !== null && !isBehind(released, saved))
@@ -142,7 +144,7 @@ describe.each(databaseKinds)(
       const last = acknowledged.at(-1) ?? '';
       const lastEvent = committed.at(-1)?.position ?? '';
       expect(outbox.comparePlaces(outbox.placeOf(last), lastEvent)).toBeGreaterThanOrEqual(0);
-      expect(await keys.client.hget(`${keys.prefix}:{forward}:offset`, 'watermark')).toBe(last);
+      expect(await keys.client.hget(key, 'watermark')).toBe(last);
       await outbox.release?.until(last);
     });
 
@@ -170,7 +172,7 @@ describe.each(databaseKinds)(
       const committed = await witness.events();
       const [, before, slow = '', , , ...rest] = committed.map(({ position }) => position);
       const last = rest.at(-1) ?? '';
-      const saved = storage.get('settled');
+      const saved = storage.get(offsetName(storage.keys(), 'settled'));
       expect(outbox.placeOf(saved?.watermark ?? ''), 'up to the last one that is settled').toBe(before);
       // What is done above it is saved beside it, in as many runs as there are gaps.
       expect(saved?.completed.length).toBe(2);
@@ -180,7 +182,7 @@ describe.each(databaseKinds)(
       handler.release();
       await history.untilSucceeded(205);
       await waitUntil('all of it is saved', () => {
-        const offset = storage.get('settled');
+        const offset = storage.get(offsetName(storage.keys(), 'settled'));
         return (
           offset?.completed.length === 0 && outbox.comparePlaces(outbox.placeOf(offset.watermark), last) >= 0
         );

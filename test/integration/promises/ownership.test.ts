@@ -172,7 +172,7 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     a.release('stubborn');
     expect(a.started).toEqual([held, ...more]);
     expect(a.overlaps).toEqual([]);
-    expect(pipelines.storage.get('app')?.epoch).toBe(3);
+    expect(pipelines.savedOffset('app')?.epoch).toBe(3);
     await former.stop();
   });
 
@@ -232,7 +232,7 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     await outbox.insert(rowsOf('slow', 'x'));
     await waitUntil('the new owner has handled the new events', () => b.started.length === 4);
     expect(a.started).toHaveLength(2);
-    expect(pipelines.storage.get('app')?.epoch).toBe(epoch);
+    expect(pipelines.savedOffset('app')?.epoch).toBe(epoch);
     await newer.stop();
     await former.stop();
   });

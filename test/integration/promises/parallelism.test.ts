@@ -70,7 +70,7 @@ describe.each(databaseKinds)('%s: different keys run in parallel', (kind) => {
 describe.each(databaseKinds)('%s: the others are not stopped', (kind) => {
   const others = 200;
 
-  test('by keys that fail again and again, hang or have halted', async () => {
+  test('by keys that fail again and again, hang or are parked', async () => {
     await using outbox = await testOutbox(kind);
     const history = new MemoryHistory();
     const handler = new ScriptedHandler(history.record, {
@@ -93,11 +93,11 @@ describe.each(databaseKinds)('%s: the others are not stopped', (kind) => {
     await outbox.insert(rowsOf(...bad));
     await outbox.insert(rowsInTurn(others, 20));
     await history.untilSucceeded(others);
-    await waitUntil('the failing key halts', () => pipeline.status().halted === 1);
+    await waitUntil('the failing key is parked', () => pipeline.status().parkedEvents === 30);
 
     expect(history.ofKey('hanging').map(({ what }) => what)).toEqual(['started']);
     expect(history.ofKey('failing').length).toBe(6);
-    expect(pipeline.status()).toMatchObject({ running: 1, halted: 1, unsettled: bad.length });
+    expect(pipeline.status()).toMatchObject({ running: 1, parked: 1, unsettled: 30 });
     handler.release();
     await history.untilSucceeded(others + 30);
   });

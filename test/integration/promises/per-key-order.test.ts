@@ -5,6 +5,7 @@ import {
   faultless,
   idsOf,
   MemoryHistory,
+  offsetName,
   onceEach,
   PipelineRuns,
   recorded,
@@ -159,6 +160,7 @@ describe('a failed event stays the head of its key', () => {
         source: outbox.source(),
         offsets: memoryOffsets({ storage }),
         retry: { attempts: 3, initialDelay: 1 },
+        onFailure: 'halt',
         log: new TestLog(),
         handle: (event, { attempt }) =>
           recorded(history.record, { run: number, attempt, events: [event] }, async () => {
@@ -208,8 +210,9 @@ describe.each(databaseKinds)('%s: two handlers of one key never run at once', (k
     const [a = '', b = ''] = await outbox.insert(rowsOf('k1', 'k1'));
     await history.until('A runs', () => history.isRunning('k1', 1));
 
-    const identity = storage.get('owner')?.identity ?? {};
-    await memoryOffsets({ storage }).claim('owner', { identity, watermark: '' });
+    const name = offsetName(storage.keys(), 'owner');
+    const identity = storage.get(name)?.identity ?? {};
+    await memoryOffsets({ storage }).claim(name, { identity, watermark: '' });
     await outbox.insert(rowsOf('k2'));
     await waitUntil('the handler is told', () => aborted.includes('k1'));
     await outbox.sessionsOf('owner').untilNobodyOwns();

@@ -110,7 +110,7 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
 test('an event that was waiting when the log was lost is replayed once', async () => {
   await using app = await VerifyProject.create('postgres', servers);
   await init(app);
-  app.edit('  async handle(event', "  overflow: 'pause',\n  async handle(event");
+  app.edit('  async handle(event', '  maxPerKey: 100,\n  async handle(event');
   const { control } = await app.start();
   await control.hold('a');
   await control.hold('c');

@@ -51,7 +51,7 @@ export interface PipelineProcessOptions {
   readonly relay?: RelayKafkaOptions;
   /** Connection string of a database with `EffectCounters`, where events are counted over an inbox. */
   readonly effects?: string;
-  /** Where dead letters are kept; by default nowhere. */
+  /** The SQL store; by default the one that the source implies. `killAt` needs it. */
   readonly letters?: DeadLettersOptions;
   /** The process kills itself at this statement of its life to the dead-letter table. */
   readonly killAt?: KillPoint;
