@@ -1,7 +1,6 @@
 import { startMariadb, startMysql, startReplica, type MysqlServer } from '@strandline/servers';
-import { readerOf, TestLog, waitUntil, type MysqlServerKind } from '@strandline/test-kit';
+import { offsetName, readerOf, type MysqlServerKind } from '@strandline/test-kit';
 import type { Offset } from '@strandline/core';
-import { definePipeline, memoryOffsets, mysql, type Pipeline } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { outboxDatabase, userWith } from '../shared/mysql-database.js';
 import { bothKinds, Follower, insert, refusal } from '../shared/mysql-follower.js';
@@ -131,6 +130,9 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     ],
   ])('an offset %s', async (_, identity, watermark) => {
     await using db = await outboxDatabase(kind);
+    await using first = await Follower.start(db.url);
+    await first.stop();
+    const name = offsetName(first.storage.keys(), 'follower');
     const offset: Offset = {
       identity:
         'table' in identity && identity.table === '' ? { ...identity, table: `${db.name}.outbox` } : identity,
@@ -140,36 +142,21 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
       revision: 1,
       savedAt: new Date().toISOString(),
     };
-    const storage = new Map([['follower', offset]]);
+    const storage = new Map([[name, offset]]);
     expect(await refusal(db.url, { storage })).toMatchObject({ code: 'MYSQL_OFFSET_FOREIGN' });
-    expect(storage.get('follower')).toEqual(offset);
+    expect(storage.get(name)).toEqual(offset);
   });
 
-  test('no offset at all: it does not start, unless it is told where, or the offset is put back', async () => {
+  test('no offset at all: it resumes at its checkpoint, and skips nothing', async () => {
     await using db = await outboxDatabase(kind);
-    const follower = await Follower.start(db.url);
-    await follower.stop();
-    const saved = follower.storage.get('follower');
-    await insert(db.pool, 'k');
+    const first = await Follower.start(db.url);
+    await first.stop();
+    await insert(db.pool, 'while it was away');
     // Redis was emptied, say.
-    const storage = new Map<string, Offset>();
-    const handled: string[] = [];
-    const pipeline = (): Pipeline =>
-      definePipeline({
-        name: 'follower',
-        source: mysql({ url: db.url, outbox }),
-        offsets: memoryOffsets({ storage }),
-        log: new TestLog(),
-        handle: ({ id }) => void handled.push(id),
-      });
-    await expect(pipeline().start()).rejects.toMatchObject({ code: 'MYSQL_OFFSET_MISSING' });
-    expect(storage.size).toBe(0);
-
-    const again = pipeline();
-    await again.offset.set({ position: saved?.watermark ?? '' });
-    await again.start();
-    await waitUntil('nothing is missing', () => handled.length === 1);
-    await again.stop();
+    await using next = await Follower.start(db.url, { storage: new Map() });
+    await insert(db.pool, 'after');
+    await next.untilEvents(2);
+    expect(next.payloads).toEqual(['while it was away', 'after']);
   });
 });
 

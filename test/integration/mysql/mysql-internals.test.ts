@@ -4,6 +4,7 @@ import {
   asReader,
   testMysqlDatabase,
   TestLog,
+  uniqueName,
   waitUntil,
   type TestMysqlDatabase,
 } from '@strandline/test-kit';
@@ -108,7 +109,7 @@ const CHANGES = FIELDS.flatMap(([owner, within, fields]) =>
 
 function pipelineOf(events: OutboxEvent[], log: TestLog) {
   return definePipeline({
-    name: 'internals',
+    name: uniqueName(),
     source: mysql({
       url: asReader(db.url),
       serverId: db.serverId(),

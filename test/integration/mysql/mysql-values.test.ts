@@ -1,5 +1,11 @@
 import type { OutboxEvent } from '@strandline/core';
-import { testMysqlDatabase, TestLog, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
+import {
+  testMysqlDatabase,
+  TestLog,
+  uniqueName,
+  waitUntil,
+  type TestMysqlDatabase,
+} from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, mysql, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 
@@ -10,10 +16,11 @@ function valuesPipeline(
   more: Partial<Parameters<typeof mysql>[0]> = {},
 ): Pipeline {
   return definePipeline({
-    name: `values-${db.name}`,
+    name: uniqueName(),
     source: mysql({ url: db.url, serverId: db.serverId(), start: 'snapshot', ...more, outbox }),
     offsets: memoryOffsets(),
     drainTimeout: 0,
+    onUndeliverable: 'stop',
     log: new TestLog(),
     handle: (event) => void events.push(event),
   });

@@ -1,11 +1,13 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { startPgBouncer, startPostgres, type PostgresServer } from '@strandline/servers';
-import { insertRows, rowsOf, testDatabase, uniqueName } from '@strandline/test-kit';
+import { insertRows, offsetName, rowsOf, testDatabase, uniqueName } from '@strandline/test-kit';
 import pg from 'pg';
 import type { PostgresOptions } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { App, changedUrl, sqlIn } from '../shared/source-app.js';
+
+const STOPPING = { onUndeliverable: 'stop' } as const;
 
 /** Commits one row per key; resolves with their ids. */
 function insert(app: App, ...keys: string[]): Promise<string[]> {
@@ -33,18 +35,19 @@ test('a server that accepts the connection and never answers', async () => {
 });
 
 describe('rights', () => {
-  /** A user of one test's own; `grants` come after `create role`. */
+  /** A user of one test's own, with its SQL store; `attributes` come after `create role`. */
   async function withUser(
     app: App,
     attributes: string,
     run: (user: { readonly name: string; readonly url: string }) => Promise<void>,
   ): Promise<void> {
     const name = uniqueName();
-    await app.sql(`CREATE ROLE ${name} LOGIN PASSWORD 'of-the-user' ${attributes}`);
+    await app.sql(`CREATE ROLE ${name} LOGIN PASSWORD 'of-the-user' ${attributes};
+      CREATE SCHEMA strandline AUTHORIZATION ${name}`);
     try {
       await run({ name, url: changedUrl(app.db.url, { username: name, password: 'of-the-user' }) });
     } finally {
-      await app.sql(`DROP OWNED BY ${name}; DROP ROLE ${name}`);
+      await app.sql(`DROP OWNED BY ${name} CASCADE; DROP ROLE ${name}`);
     }
   }
 
@@ -207,7 +210,7 @@ describe('the publication', () => {
     const error = await app.refusal(app.define());
     expect(error).toMatchObject({
       code: 'PG_PUBLICATION_CHANGED',
-      position: app.storage.get('app')?.watermark,
+      position: app.savedOffset('app')?.watermark,
     });
     // The remedy: a new name, with every row that is still there.
     const again = {
@@ -397,7 +400,7 @@ describe('the saved offset', () => {
     await using app = await App.create();
     await runBefore(app);
     const error = await app.refusal(app.define({ slot: app.db.slot('another') }));
-    expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN', position: app.storage.get('app')?.watermark });
+    expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN', position: app.savedOffset('app')?.watermark });
     expect(error.message).toContain(`another replication slot: it was saved for ${app.source.slot}`);
   });
 
@@ -414,15 +417,12 @@ describe('the saved offset', () => {
     expect(rows).toEqual([]);
   });
 
-  test('is gone while the slot is there, with start: snapshot: it can not know, and asks', async () => {
+  test('is gone while the slot is there, with start: snapshot: it resumes at its checkpoint', async () => {
     await using app = await App.create();
     await runBefore(app, { start: 'snapshot' });
     const ids = await insert(app, 'while it was away');
     app.storage.clear();
-    expect(await app.refusal(app.define({ start: 'snapshot' }))).toMatchObject({
-      code: 'PG_OFFSET_MISSING',
-    });
-    const pipeline = await app.start({ start: 'now' });
+    const pipeline = await app.start({ start: 'snapshot' });
     await app.untilHandled(2);
     expect(app.ids.slice(1)).toEqual(ids);
     await app.stop(pipeline);
@@ -513,9 +513,12 @@ describe('while the pipeline runs', () => {
       ...app.source.outbox,
       key,
     });
-    const pipeline = await app.start({
-      outbox: outbox(({ payload }) => (JSON.parse(payload ?? '') as { order: string }).order),
-    });
+    const pipeline = await app.start(
+      {
+        outbox: outbox(({ payload }) => (JSON.parse(payload ?? '') as { order: string }).order),
+      },
+      STOPPING,
+    );
     await insertRows(app.db.pool, [
       { key: 'x', payload: '{"order":"a"}' },
       { key: 'x', payload: 'no JSON' },
@@ -541,7 +544,7 @@ describe('while the pipeline runs', () => {
   ])('a message comes %s: what came before is delivered, and nothing behind it', async (_, sql, problem) => {
     await using app = await App.create();
     const messages = { prefix: 'app' };
-    const pipeline = await app.start({ messages });
+    const pipeline = await app.start({ messages }, STOPPING);
     await app.sql(`SELECT pg_logical_emit_message(true, 'app', '{"key":"a"}')`);
     await app.sql(sql);
     await app.sql(`SELECT pg_logical_emit_message(true, 'app', '{"key":"c"}')`);
@@ -550,7 +553,7 @@ describe('while the pipeline runs', () => {
     expect(error.message).toMatch(problem);
     expect(app.handled.map(({ key }) => key)).toEqual(['a']);
     // It stays in the log: the next start finds it again, and does not pass it in silence.
-    expect(await app.failure(await app.start({ messages }))).toMatchObject({ code: 'PG_MESSAGE' });
+    expect(await app.failure(await app.start({ messages }, STOPPING))).toMatchObject({ code: 'PG_MESSAGE' });
     expect(app.handled).toHaveLength(1);
   });
 });
@@ -669,7 +672,7 @@ describe('servers that are set up wrongly', () => {
       await alterSystem(app, 'RESET max_slot_wal_keep_size');
     }
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
-    app.storage.delete('app');
+    await app.define().offset.reset();
     app.handled.length = 0;
     const again = await app.start({ start: 'snapshot' });
     await app.untilHandled(4);
@@ -691,15 +694,16 @@ describe('servers that are set up wrongly', () => {
 
     await app.sql('SELECT pg_promote()');
     ids.push(...(await insert(app, 'after it')));
-    const held = app.storage.get('app') ?? expect.fail('nothing saved');
+    const name = offsetName(app.storage.keys(), 'app');
+    const held = app.savedOffset('app') ?? expect.fail('nothing saved');
     // Had more of the old timeline been handled than the new primary has of it, that would be told.
-    app.storage.set('app', { ...held, watermark: 'FF/0:0' });
+    app.storage.set(name, { ...held, watermark: 'FF/0:0' });
     expect(await app.refusal(app.define())).toMatchObject({ code: 'PG_TIMELINE', position: 'FF/0:0' });
-    app.storage.set('app', held);
+    app.storage.set(name, held);
     const pipeline = await app.start();
     await app.untilHandled(3);
     expect(app.ids.slice(1)).toEqual(ids);
     await app.stop(pipeline);
-    expect(app.storage.get('app')?.identity['timeline']).toBe('2');
+    expect(app.savedOffset('app')?.identity['timeline']).toBe('2');
   });
 });

@@ -35,11 +35,11 @@ describe('a start snapshot on Postgres', () => {
     );
     await insertRows(app.db.pool, rowsOf('a'));
     await app.untilHandled(1);
-    await waitUntil('it is saved', () => app.storage.get('app')?.completed.length);
+    await waitUntil('it is saved', () => app.savedOffset('app')?.completed.length);
     await watchFor(300, 'the slot stays where the snapshot was taken', async () => {
       const { rows } = await app.db.pool.query<{ behind: boolean }>(
         'SELECT confirmed_flush_lsn <= $1::pg_lsn AS behind FROM pg_replication_slots WHERE slot_name = $2',
-        [app.storage.get('app')?.identity['snapshotLsn'], app.source.slot],
+        [app.savedOffset('app')?.identity['snapshotLsn'], app.source.slot],
       );
       return rows[0]?.behind === true;
     });
@@ -177,7 +177,7 @@ class CrashingRuns {
   }
 
   get saved(): Offset {
-    return this.app.storage.get('app') ?? expect.fail('nothing is saved');
+    return this.app.savedOffset('app') ?? expect.fail('nothing is saved');
   }
 }
 
@@ -312,7 +312,7 @@ describe('a crash in the middle of the snapshot', () => {
     await expect(stage.start(stage.record, { offsets })).rejects.toMatchObject({
       cause: { message: 'killed' },
     });
-    expect(stage.storage.get('app')?.watermark).toBe('snapshot:start');
+    expect(stage.savedOffset('app')?.watermark).toBe('snapshot:start');
     const slots = await outbox.db.pool.query('SELECT FROM pg_replication_slots WHERE slot_name = $1', [
       outbox.db.slot(),
     ]);

@@ -1,3 +1,4 @@
+import type { Offset } from '@strandline/core';
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import {
   createOutbox,
@@ -40,6 +41,7 @@ class Reader implements AsyncDisposable {
   readonly history = new MemoryHistory();
   readonly unseen: string[] = [];
   readonly #pool: pg.Pool;
+  readonly #storage = new Map<string, Offset>();
 
   constructor(db: TestDatabase) {
     this.#pool = new pg.Pool({ connectionString: db.url, max: 8 });
@@ -49,7 +51,7 @@ class Reader implements AsyncDisposable {
     return definePipeline({
       name: 'reader',
       source: postgres({ ...outbox, ...(visibility && { visibility }) }),
-      offsets: memoryOffsets(),
+      offsets: memoryOffsets({ storage: this.#storage }),
       log: new TestLog(),
       handle: (event, { attempt }) =>
         recorded(this.history.record, { run: 1, attempt, events: [event] }, async () => {

@@ -106,7 +106,7 @@ export function purgeAll({ url }: { readonly url: string }): Promise<void> {
   });
 }
 
-/** Another user, with only these privileges. `SELECT` is granted on the outbox. */
+/** Another user, with only its SQL store and these privileges. `SELECT` is granted on the outbox. */
 export async function userWith(
   db: TestMysqlDatabase,
   privileges: readonly string[],
@@ -114,6 +114,9 @@ export async function userWith(
   const login = { username: `${db.name}_x`, password: 'reader-secret' };
   const account = `'${login.username}'@'%'`;
   await db.pool.query(`CREATE USER ${account} IDENTIFIED BY '${login.password}'`);
+  await db.pool.query(
+    `GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON strandline_${db.name}.* TO ${account}`,
+  );
   for (const privilege of privileges) {
     const on = privilege === 'SELECT' ? `\`${db.name}\`.outbox` : '*.*';
     await db.pool.query(`GRANT ${privilege} ON ${on} TO ${account}`);
