@@ -1,4 +1,4 @@
-import { databaseKinds, rowsOf, testOutbox } from '@strandline/test-kit';
+import { databaseKinds, offsetName, rowsOf, testOutbox } from '@strandline/test-kit';
 import { definePipeline, mysql, postgres } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { Pipelines } from '../shared/pipelines.js';
@@ -50,10 +50,11 @@ describe.each(databaseKinds)('bad input on %s', (kind) => {
     const ids = await outbox.insert(rowsOf('a'));
     await app.untilHandled(1);
     await app.stop(first);
-    const saved = app.storage.get('app') ?? expect.fail('nothing is saved');
-    app.storage.set('app', { ...saved, watermark: isPostgres ? 'mysql-bin.000001:4:1' : 'nonsense' });
+    const name = offsetName(app.storage.keys(), 'app');
+    const saved = app.storage.get(name) ?? expect.fail('nothing is saved');
+    app.storage.set(name, { ...saved, watermark: isPostgres ? 'mysql-bin.000001:4:1' : 'nonsense' });
     expect(await app.refusal(app.define())).toMatchObject({ code: `${prefix}_POSITION` });
-    app.storage.set('app', saved);
+    app.storage.set(name, saved);
     ids.push(...(await outbox.insert(rowsOf('a'))));
     const second = await app.start();
     await app.untilHandled(2);
@@ -75,7 +76,8 @@ describe.each(databaseKinds)('bad input on %s', (kind) => {
       await using app = new Pipelines(outbox);
       const rows = (...payloads: string[]) => payloads.map((payload) => ({ key: 'a', payload }));
       const payloads = (): unknown[] => app.handled.map(({ payload }) => payload);
-      const pipeline = await app.start();
+      const stopping = () => app.start(app.record, { onUndeliverable: 'stop' });
+      const pipeline = await stopping();
       await outbox.insert(rows(...earlier));
       // The source refuses the row before it knows whether the one before it is visible.
       await outbox.insert([
@@ -92,7 +94,7 @@ describe.each(databaseKinds)('bad input on %s', (kind) => {
       expect(payloads()).toEqual([...earlier, ...same]);
       expect(app.log.has(isPostgres ? 'lost the connection' : 'lost the binlog connection')).toBe(false);
 
-      expect(await app.failure(await app.start()), 'after a restart').toMatchObject(refused);
+      expect(await app.failure(await stopping()), 'after a restart').toMatchObject(refused);
       const corrected = await app.start(app.record, { source: { nullKey: 'unordered' } });
       const ofKey = [...earlier, ...same, 'after', 'next transaction'];
       await app.untilHandled(ofKey.length + 1);

@@ -4,6 +4,7 @@ import {
   faultless,
   idsOf,
   MemoryHistory,
+  offsetName,
   onceEach,
   PipelineRuns,
   recorded,
@@ -82,7 +83,11 @@ describe('a pipeline that stops', () => {
       (event) => {
         throw event.key === 'halting' ? new PermanentError('for good') : new Error('for now');
       },
-      { drainTimeout: NEVER, retry: { initialDelay: NEVER, maxDelay: NEVER, jitter: 'none' } },
+      {
+        onFailure: 'halt',
+        drainTimeout: NEVER,
+        retry: { initialDelay: NEVER, maxDelay: NEVER, jitter: 'none' },
+      },
     );
     await pipeline.start();
     const ids = await outbox.insert(rowsOf('halting', 'failing', 'halting'));
@@ -218,8 +223,9 @@ describe('handlers that take longer than drainTimeout', () => {
     await outbox.insert(rowsOf('k1'));
     await history.until('it runs', () => history.isRunning('k1', 1));
     if (isLost) {
-      const identity = storage.get('drain')?.identity ?? {};
-      await memoryOffsets({ storage }).claim('drain', { identity, watermark: '' });
+      const name = offsetName(storage.keys(), 'drain');
+      const identity = storage.get(name)?.identity ?? {};
+      await memoryOffsets({ storage }).claim(name, { identity, watermark: '' });
       await outbox.insert(rowsOf('k2'));
       await waitUntil('it gives the log up', () => log.has('are ignoring their abort signal'));
     }

@@ -18,14 +18,13 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     await db.run('create table outbox (id bigint primary key, k text not null)');
     const source = kind === 'postgres' ? 'postgres' : 'mysql';
     const config = `
-      import { deadLetters, definePipeline, fileOffsets, PermanentError, ${source} } from 'strandline';
+      import { definePipeline, fileOffsets, PermanentError, ${source} } from 'strandline';
       const url = ${JSON.stringify(db.url)};
       const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
       export default definePipeline({
         name: '${db.name}',
-        source: ${source}({ url, outbox: { table: 'outbox', id: 'id', key: 'k' }, ${kind === 'postgres' ? '' : "firstStart: 'now'"} }),
+        source: ${source}({ url, outbox: { table: 'outbox', id: 'id', key: 'k' } }),
         offsets: fileOffsets({ directory: ${JSON.stringify(folder.file('offsets'))} }),
-        deadLetters: deadLetters({ ${source}: { url } }),
         parking: { poll: 20 },
         log,
         handle({ key, id }) {

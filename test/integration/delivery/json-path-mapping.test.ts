@@ -49,6 +49,7 @@ async function shop(kind: DatabaseKind, mapping: OutboxTableOptions) {
     source,
     offsets: memoryOffsets(),
     log,
+    onUndeliverable: 'stop',
     handle: (event) => void events.push(event),
   });
   pipeline.finished.catch(() => undefined);

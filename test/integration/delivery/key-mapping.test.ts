@@ -1,7 +1,6 @@
 import type { Offset } from '@strandline/core';
 import { sourceKinds, TestLog, testOutbox, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
-  deadLetters,
   definePipeline,
   memoryOffsets,
   mysql,
@@ -13,7 +12,6 @@ import {
   type StrandlineError,
 } from 'strandline';
 import { describe, expect, test } from 'vitest';
-import { lettersIn } from '../shared/failing-shop.js';
 
 type Mapping = Pick<NonNullable<MysqlOptions['outbox']>, 'key'> & { readonly foldKeys?: boolean };
 
@@ -37,7 +35,6 @@ async function parkedUnder(kind: DatabaseKind, first: Mapping) {
           ? mysql({ ...choice.mysql, outbox: table, foldKeys: foldKeys ?? false })
           : postgres({ ...choice.postgres, outbox: table }),
       offsets: memoryOffsets({ storage }),
-      deadLetters: deadLetters(lettersIn(outbox.url)),
       parking: { poll: 20, ...parking },
       log,
       handle({ payloadText }) {

@@ -233,12 +233,12 @@ describe('when Redis', () => {
     await using redis = await testRedis();
     await using outbox = await testOutbox('postgres');
     const open = (): OffsetStore => redisOffsets({ url: redis.url, keyPrefix: redis.prefix });
-    const key = `${redis.prefix}:{alive}:offset`;
     {
       await using run = await startRun(outbox.source(), { offsets: open(), behaviour: { hold: ['slow'] } });
       await outbox.insert(rowsOf('slow', 'k', 'k'));
       await run.history.untilSucceeded(2);
       await waitUntil('all is saved', () => run.pipeline.status().unsaved === 0);
+      const [key = ''] = await redis.client.keys(`${redis.prefix}:{alive/*}:offset`);
       const before = await redis.client.hgetall(key);
       await redis.client.del(key);
       await outbox.insert(rowsOf('k'));

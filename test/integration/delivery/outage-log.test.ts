@@ -13,7 +13,6 @@ test('the log names the store that is down, and announces its recovery once, aft
     source: outbox.source(),
     offsets: redisOffsets({ url: toRedis.url, keyPrefix: redis.prefix.slice(0, -1) }),
     deadLetters: deadLetters({ postgres: { url: toSqlStore.url } }),
-    history: {},
     log,
     handle: () => undefined,
   });

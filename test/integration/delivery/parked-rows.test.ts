@@ -7,7 +7,7 @@ import {
   waitUntil,
   type DatabaseKind,
 } from '@strandline/test-kit';
-import { deadLetters, definePipeline, memoryOffsets, mysql, postgres, type OutboxEvent } from 'strandline';
+import { definePipeline, memoryOffsets, mysql, postgres, type OutboxEvent } from 'strandline';
 import { describe, expect, test } from 'vitest';
 
 const MAPPING = {
@@ -37,11 +37,8 @@ async function stage(kind: DatabaseKind) {
     const given = { url, outbox: MAPPING, ...source };
     return definePipeline({
       name: 'parked-rows',
-      source: kind === 'postgres' ? postgres({ ...given, slot }) : mysql({ ...given, firstStart: 'now' }),
+      source: kind === 'postgres' ? postgres({ ...given, slot }) : mysql(given),
       offsets: memoryOffsets({ storage }),
-      deadLetters: deadLetters(kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
-      history: { retention: '1d' },
-      onUndeliverable: 'park',
       parking: { poll: 20 },
       commitInterval: 10,
       batch: BATCHES[kind],
@@ -83,7 +80,7 @@ async function stage(kind: DatabaseKind) {
 
 const ofKey = (key: string, list: string[]) => list.filter((line) => line.startsWith(`${key} `));
 
-describe.each(databaseKinds)("onUndeliverable: 'park' on %s", (kind) => {
+describe.each(databaseKinds)('an undeliverable row on %s', (kind) => {
   const prefix = kind === 'postgres' ? 'PG' : 'MYSQL';
 
   test('a bad row parks only its key, and a retry delivers it once the row is corrected', async () => {

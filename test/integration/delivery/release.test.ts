@@ -104,6 +104,8 @@ describe.each(sourceKinds)('%s: a parked key', (kind) => {
     await shop.untilHandled('a', [a1]);
     await first.stop();
 
+    // A schedule releases only keys whose error was retryable.
+    shop.before = () => (shop.broken.has('b') ? Promise.reject(new Error('not yet')) : undefined);
     const second = await shop.start({
       parking: { poll: 20, schedule: { initialDelay: 150, maxDelay: 300 } },
       retry: { attempts: 1 },

@@ -80,7 +80,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await stage.insert('b:1', 'a:1', 'a:2');
     await stage.untilHandled('2');
     await single.stop();
-    expect(stage.storage.get(name)?.completed).toHaveLength(1);
+    expect(stage.savedOffset(name)?.completed).toHaveLength(1);
 
     keys.set('failed', '');
     await expect(stage.start()).rejects.toMatchObject({ code: `${prefix}_CONFIG` });
@@ -120,7 +120,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
       code: 'PIPELINE_IDENTITY',
     });
 
-    await stage.define(only('b')).offset.set({ position: stage.storage.get(name)?.watermark ?? '' });
+    await stage.define(only('b')).offset.set({ position: stage.savedOffset(name)?.watermark ?? '' });
     await stage.start(only('b'), stage.withHistory());
     await stage.insert('a1:2', 'b:1');
     await stage.untilHandled('b:1');

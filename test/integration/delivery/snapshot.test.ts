@@ -8,7 +8,7 @@ import {
   waitUntil,
   PostgresTestOutbox,
 } from '@strandline/test-kit';
-import { deadLetters, memoryOffsets, PermanentError, type OutboxEvent, type Pipeline } from 'strandline';
+import { memoryOffsets, PermanentError, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { inSnapshot, SnapshotStage } from '../shared/snapshot-stage.js';
 
@@ -216,18 +216,14 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
     async (earlier) => {
       await using outbox = await testOutbox(kind);
       await using stage = new SnapshotStage(outbox);
-      const { url } = outbox;
-      const settings = () => ({
-        deadLetters: deadLetters(kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
-        parking: { poll: 20 },
-      });
+      const settings = { parking: { poll: 20 } };
       const failing = (event: OutboxEvent): void => {
         if (event.id === '2') throw new PermanentError('It fails.');
       };
       const waiting = ({ deadLetters: client }: Pipeline, count: number) =>
         waitUntil('they wait', async () => (await client?.list({ state: 'waiting' }))?.length === count);
       await outbox.insert(earlier === 'log' ? rowsOf('a') : rowsOf('a', 'a'));
-      const first = await stage.start(failing, settings());
+      const first = await stage.start(failing, settings);
       await outbox.insert(earlier === 'log' ? rowsOf('a', 'a') : rowsOf('a'));
       await waiting(first, 2);
       await stage.stop(first);
@@ -237,7 +233,7 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
         await outbox.db.pool.query('SELECT pg_drop_replication_slot($1)', [outbox.db.slot()]);
       }
 
-      const second = stage.define(stage.record, settings());
+      const second = stage.define(stage.record, settings);
       await second.offset.reset();
       await second.start();
       await waiting(second, 6);

@@ -16,7 +16,7 @@ const POISON = KEYS + 5;
 
 // Each step of the search for an event that ends its thread starts a new thread.
 describe('batches across keys in threads', { timeout: 150_000 }, () => {
-  test.each(['report', 'throw', 'exit'])('halt only the key whose event fails (%s)', async (what) => {
+  test.each(['report', 'throw', 'exit'])('park only the key whose event fails (%s)', async (what) => {
     await using shop = await ThreadsShop.open();
     const pipeline = await shop.start({
       batch: { across: 'keys' },
@@ -28,10 +28,10 @@ describe('batches across keys in threads', { timeout: 150_000 }, () => {
     );
     const ids = await shop.outbox.insert(rows);
     await waitUntil(
-      'the other events are settled',
+      'the other events are handled',
       () => {
-        const { settled, halted } = pipeline.status();
-        return settled === EVENTS - 3 && halted === 1;
+        const { settled, parkedEvents } = pipeline.status();
+        return settled === EVENTS && parkedEvents === 3;
       },
       { progress: () => pipeline.status().settled + (pipeline.status().threads?.replaced ?? 0) },
     );

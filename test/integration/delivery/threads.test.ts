@@ -1,8 +1,6 @@
-import { deadLetters } from '@strandline/stores/sql';
 import { onceEach, waitUntil } from '@strandline/test-kit';
 import { listen } from 'strandline';
 import { describe, expect, test } from 'vitest';
-import { lettersIn } from '../shared/failing-shop.js';
 import { moduleOf, row, ThreadsShop, type Step } from '../shared/threads-shop.js';
 
 const sleep = (ms: number): Step => ({ what: 'sleep', ms });
@@ -136,9 +134,7 @@ describe('a thread that ends', () => {
 
   test('again and again for one event: it goes the way of what fails for good, and the others go on', async () => {
     await using shop = await ThreadsShop.open();
-    const letters = lettersIn(shop.outbox.url);
     const pipeline = await shop.start({
-      deadLetters: deadLetters(letters),
       retry: { attempts: 3, initialDelay: 1, maxDelay: 5 },
     });
     const rows = Array.from({ length: 40 }, (_, i) => row(`k${String(i % 8)}`, sleep(3)));

@@ -29,6 +29,7 @@ export class BadEventApp implements AsyncDisposable {
         source: ${source},
         offsets: fileOffsets({ directory: ${file('offsets')} }),
         deadLetters: deadLetters(${deadLetters}),
+        onUndeliverable: 'stop',
         handle: ({ id }) => appendFileSync(${file('handled')}, id + '\\n'),
       });
       export default define();`,

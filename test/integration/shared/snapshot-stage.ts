@@ -34,7 +34,7 @@ export class SnapshotStage extends Pipelines {
     });
     await during?.();
     const saved = waitUntil('the offset is saved', () => {
-      const offset = this.storage.get(this.name);
+      const offset = this.savedOffset(this.name);
       return offset !== undefined && matches(offset);
     });
     await Promise.race([saved, pipeline.finished]);

@@ -121,7 +121,7 @@ export class TenantStage extends Stage<[source?: SourceOptions, options?: Partia
   /** The findings of `strandline doctor` about the source. */
   async diagnose(source: SourceOptions = {}): Promise<readonly Finding[]> {
     const pipeline = this.database.name;
-    const request = { pipeline, offset: this.storage.get(pipeline) ?? null, lag: null, log: this.log };
+    const request = { pipeline, offset: this.savedOffset(pipeline) ?? null, lag: null, log: this.log };
     return (
       (await this.#source(source).diagnose?.({ ...request, signal: new AbortController().signal })) ?? []
     );

@@ -1,7 +1,6 @@
 import type { Offset, OutboxEvent, Source } from '@strandline/core';
-import { TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { offsetName, TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
-  deadLetters,
   definePipeline,
   memoryOffsets,
   mysql,
@@ -54,7 +53,7 @@ export class Paths implements AsyncDisposable {
   /** Call it before `backlog`, which releases the log on Postgres. */
   async replayOfLog(): Promise<OutboxEvent[]> {
     const { pipeline, events } = this.#define('stopped');
-    const position = this.#storage.get(pipeline.name)?.watermark ?? '';
+    const position = this.#watermark(pipeline) ?? '';
     const replay = await pipeline.replay({ from: { position } });
     await replay.finished;
     return events;
@@ -103,8 +102,7 @@ export class Paths implements AsyncDisposable {
 
   async #handled(run: { pipeline: Pipeline; events: readonly OutboxEvent[] }, count: number): Promise<void> {
     const isDone = (): boolean =>
-      run.events.length >= count &&
-      this.#storage.get(run.pipeline.name)?.watermark.startsWith('snapshot') === false;
+      run.events.length >= count && this.#watermark(run.pipeline)?.startsWith('snapshot') === false;
     await Promise.race([
       waitUntil(`${String(count)} rows are handled`, isDone, { deadlineMs: 60_000 }),
       run.pipeline.finished,
@@ -112,8 +110,11 @@ export class Paths implements AsyncDisposable {
     await run.pipeline.stop();
   }
 
+  #watermark({ name }: Pipeline): string | undefined {
+    return this.#storage.get(offsetName(this.#storage.keys(), name))?.watermark;
+  }
+
   #define(name: string): { pipeline: Pipeline; events: OutboxEvent[] } {
-    const { url } = this.#database;
     const events: OutboxEvent[] = [];
     const pipeline = definePipeline({
       name: `${this.#database.name}-${name}`,
@@ -122,11 +123,8 @@ export class Paths implements AsyncDisposable {
       commitInterval: 10,
       log: this.log,
       handle: (event: OutboxEvent) => void events.push(event),
+      onUndeliverable: 'stop',
       onReplayStart: () => undefined,
-      ...(name === 'snapshot' && {
-        deadLetters: deadLetters(this.#kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
-        history: {},
-      }),
     });
     pipeline.finished.catch(() => undefined);
     this.#pipelines.push(pipeline);
