@@ -41,7 +41,7 @@ export type PayloadFormat = 'json' | 'text' | 'bytes';
 export interface InsertOptions {
   /** A table name or `schema.table` (MySQL: `database.table`), case-sensitive. Default `strandline_outbox`. */
   readonly table?: string;
-  /** The columns of your own table. Default: those that `outboxDdl` creates. */
+  /** The columns of your own table. Without it, the table is taken for one that `outboxDdl` creates, whose ids are UUIDs. */
   readonly columns?: OutboxColumns;
   /**
    * `json` (default) serializes the payload, `bytes` writes a Buffer, and `text` writes a string unchanged. With `text` and a

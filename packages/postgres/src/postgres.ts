@@ -25,21 +25,11 @@ import type { PostgresSource } from './source.js';
  */
 export function postgres(options: PostgresOptions): Source {
   const config = parsePostgresOptions(options);
-  const { url = '', connection, start = null } = options;
-  // The table also has the rows that a publication's filter leaves to other pipelines.
-  return sourceOf(
-    config,
-    connection === undefined ? { url } : { connection },
-    config.filtered ? 'now' : start,
-  );
+  const { url = '', connection } = options;
+  return sourceOf(config, connection === undefined ? { url } : { connection });
 }
 
-/** @param start as the options have it */
-function sourceOf(
-  config: PostgresConfig,
-  address: Pick<PostgresOptions, 'url' | 'connection'>,
-  start: PostgresConfig['start'] | null,
-): Source {
+function sourceOf(config: PostgresConfig, address: Pick<PostgresOptions, 'url' | 'connection'>): Source {
   const { slot, publication, connection } = config;
   const load = async (defaults?: SourceDefaults): Promise<PostgresSource> =>
     new (await import('./source.js')).PostgresSource({ ...config, defaults });
@@ -48,7 +38,8 @@ function sourceOf(
     settings: () => ({
       ...commonSettings(config, connection.options),
       url: address.url ?? null,
-      start,
+      // The table also has the rows that a publication's filter leaves to other pipelines.
+      start: config.filtered ? 'now' : config.start,
       slot,
       publication,
       demands: { create: config.create },
@@ -58,12 +49,11 @@ function sourceOf(
     identify: async (request) => (await load()).identify(request),
     address: connection.canonicalAddress,
     runningServer: async (request) => (await load()).runningServer(request),
-    at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }, start),
+    at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }),
     throwaway: (shared) =>
       sourceOf(
         { ...config, slot: null, publication: shared, start: 'now', create: true, retention: null },
         address,
-        'now',
       ),
   };
   const refusedLogin = (): StrandlineError | null => {

@@ -39,7 +39,7 @@ describe('defaults', () => {
       connection: { host: 'db.example', port: 5433, user: 'shop', password: PASSWORD, database: 'shopdb' },
       outbox: { table: 'outbox', id: 'id', key: 'order_id', columns: [] },
       messages: null,
-      start: 'now',
+      start: null,
       slot: null,
       publication: null,
       create: true,

@@ -141,7 +141,7 @@ interface CommonOptions {
    * - `halt`: the key stops and holds back the offset, until `control.retry`
    * or a restart.
    *
-   * Default: `park` with `deadLetters`, otherwise `halt`.
+   * Default: `park`.
    */
   readonly onFailure?: FailurePolicy;
   /**

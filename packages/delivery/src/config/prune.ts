@@ -9,7 +9,8 @@ export interface PruneOptions {
   readonly keep: Duration;
   /**
    * The column with a row's creation time: timestamptz, timestamp or datetime (read as UTC), or bigint (milliseconds since
-   * 1970). Use `{ id: 'uuidv7' }` or `{ id: 'ulid' }` if the primary key contains the time. Default `created_at`.
+   * 1970). Use `{ id: 'uuidv7' }` or `{ id: 'ulid' }` if the primary key contains the time. Without it, the column `created_at`
+   * is used, which a table may lack if `keep` is 0.
    */
   readonly createdAt?: RowTime;
   /** The interval between rounds. A round deletes every eligible row. Default 1 minute. */

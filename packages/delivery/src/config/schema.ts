@@ -20,13 +20,7 @@ import {
 import { filterSchema } from './filter.js';
 import { groupsSchema } from './groups.js';
 import { historySchema } from './history.js';
-import type {
-  AnyPipelineOptions,
-  FailurePolicy,
-  Handler,
-  LoadHandlers,
-  LoadingPipelineOptions,
-} from './options.js';
+import type { AnyPipelineOptions, Handler, LoadHandlers, LoadingPipelineOptions } from './options.js';
 import { parkingSchema } from './parking.js';
 import { pruneSchema } from './prune.js';
 import { startFromSchema } from './start-from.js';
@@ -87,7 +81,7 @@ const schema = z
     breaker: breakerSchema.default(true),
     rateLimit: rateLimitSchema,
     groups: groupsSchema.optional(),
-    onFailure: z.enum(['park', 'halt', 'skip']).optional(),
+    onFailure: z.enum(['park', 'halt', 'skip']).default('park'),
     deadLetters: z
       .custom<DeadLetterStore>(
         (value) => hasMethods(value, ['claim', 'park', 'skip', 'read', 'desk', 'close']),
@@ -171,7 +165,7 @@ const schema = z
     path: ['prune'],
     error: 'needs an offset store that can list its pipelines',
   })
-  .refine((config) => config.deadLetters !== undefined || (config.onFailure ?? 'halt') === 'halt', {
+  .refine((config) => config.deadLetters !== undefined || config.onFailure !== 'skip', {
     path: ['onFailure'],
     error: 'needs the option deadLetters to store the events',
   })
@@ -222,7 +216,7 @@ export function handlerProblem(handler: Handler | URL, isThreaded: boolean): str
 }
 
 export type ParsedOptions = Omit<z.output<typeof schema>, 'breaker'> &
-  BreakerConfig & { concurrency: number; onFailure: FailurePolicy };
+  BreakerConfig & { concurrency: number };
 
 /** Validates options and fills in defaults. It constructs nothing. Throws `PIPELINE_CONFIG`. */
 export function parseOptions(options: AnyPipelineOptions | LoadingPipelineOptions): ParsedOptions {
@@ -232,20 +226,18 @@ export function parseOptions(options: AnyPipelineOptions | LoadingPipelineOption
 
 /** Fills in what depends on other options. It sees only parsed values, so it cannot tell a default from the same value written out. */
 function withDerived(parsed: z.output<typeof schema>): ParsedOptions {
-  const onFailure = parsed.onFailure ?? (parsed.deadLetters === undefined ? 'halt' : 'park');
   // Keys are hashed to threads, so with a low concurrency some threads would be idle.
   const defaultConcurrency = DEFAULT_CONCURRENCY * (parsed.threads?.count ?? 1);
   return {
     ...parsed,
     ...breakerConfig(parsed.breaker, parsed.retry),
     // With `halt` a key waits for an operator, also if it was parked because its event had overflowed.
-    parking: onFailure === 'halt' ? { ...parsed.parking, schedule: null } : parsed.parking,
+    parking: parsed.onFailure === 'halt' ? { ...parsed.parking, schedule: null } : parsed.parking,
     concurrency:
       parsed.concurrency ??
       batchConcurrency(parsed.batch, parsed.threads?.count) ??
       ownConcurrency(parsed.handle) ??
       defaultConcurrency,
-    onFailure,
   };
 }
 

@@ -9,7 +9,7 @@ export interface ThreadsOptions {
   readonly count: number;
   /**
    * A thread whose event loop is blocked for this long during a call is terminated and replaced, and the call fails with
-   * `THREAD_HUNG`. At least 100 ms. Default: `handlerTimeout` plus one second, or no limit without `handlerTimeout`.
+   * `THREAD_HUNG`. At least 100 ms. Default: `handlerTimeout` plus one second.
    */
   readonly hangTimeout?: Duration;
   /**

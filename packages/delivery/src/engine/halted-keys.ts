@@ -13,7 +13,7 @@ interface Halt {
   readonly dueAt: number;
 }
 
-/** Keys that stop in memory: by the `halt` policy, or because they cannot be parked. After a retryable error, the latter follow `parking.schedule`. */
+/** Keys that stop in memory: by the `halt` policy, or because the dead-letter table is full or missing. After a retryable error, the latter follow `parking.schedule`. */
 export class HaltedKeys {
   readonly #context: SessionContext;
   /** By head, so that the next event of a key starts at the shortest delay. */

@@ -102,9 +102,9 @@ export function inbox<Tx>(
   given: Effect<Tx>,
   options: InboxOptions = {},
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void> {
-  const { opened, parts, listeners, database } = open<Tx>(client, given, options);
+  const { opened, parts, listeners, database, valid } = open<Tx>(client, given, options);
   const effect = warningIfUnused(fencing(database, checkedEffect(given)));
-  const sharing = options.shareTransactions === true ? new SharingInbox(opened, effect) : null;
+  const sharing = valid.shareTransactions ? new SharingInbox(opened, effect) : null;
   const handle = (event: OutboxEvent, ctx: HandlerContext & Partial<BatchContext>): Promise<void> => {
     listeners.add();
     const paced = sharing?.handle(event, ctx);
@@ -157,8 +157,8 @@ export function batchInbox<Tx>(
   given: BatchEffect<Tx, BatchContext>,
   options: InboxOptions = {},
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void> {
-  const { opened, parts, listeners, database } = open<Tx>(client, given, options);
-  if (options.shareTransactions === true)
+  const { opened, parts, listeners, database, valid } = open<Tx>(client, given, options);
+  if (valid.shareTransactions)
     throw configError(
       'shareTransactions is an option of inbox(). The events of batchInbox() share a transaction already.',
     );
@@ -181,6 +181,7 @@ function open<Tx>(
   readonly parts: HandlerParts;
   readonly listeners: Listeners;
   readonly database: Database<Tx>;
+  readonly valid: ValidOptions;
 } {
   const valid = validate(options);
   checkEffect(effect);
@@ -210,7 +211,7 @@ function open<Tx>(
     resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
     ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
-  return { opened: new Inbox(database, valid, watch, known), parts, listeners, database };
+  return { opened: new Inbox(database, valid, watch, known), parts, listeners, database, valid };
 }
 
 function checkEffect(effect: unknown): void {

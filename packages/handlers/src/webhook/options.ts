@@ -36,8 +36,7 @@ interface CommonWebhookOptions {
   readonly refusePrivateAddresses?: boolean;
   /**
    * The URL of an HTTP proxy, such as `http://user:password@proxy:3128`, or `'env'` to follow `HTTP_PROXY`, `HTTPS_PROXY` and
-   * `NO_PROXY`. If it is unset while those variables are set, there is a warning, which `false` turns off. Default: direct
-   * connections.
+   * `NO_PROXY`. Without it, connections are direct, and those variables cause a warning, which `false` turns off.
    */
   readonly proxy?: string | false | undefined;
   /** Applies to the receiver, also through a proxy. */

@@ -44,8 +44,8 @@ export interface MysqlSourceOptions extends ReaderOptions {
   readonly firstStart?: 'now' | 'earliest' | 'snapshot';
   /**
    * `true` folds case, accents and trailing spaces in `event.key`, so that spellings which a case-insensitive collation
-   * treats as one key are handled in order. `false` keeps the exact text. Unset is `false`, with a warning for such a
-   * collation. Change it only while no key is parked or held.
+   * treats as one key are handled in order. `false` keeps the exact text. Without it, the text is kept too, but such a
+   * collation causes a warning. Change it only while no key is parked or held.
    */
   readonly foldKeys?: boolean;
   /** The replica id of this reader. Default: derived from the pipeline's name. */

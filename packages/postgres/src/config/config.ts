@@ -77,7 +77,7 @@ export interface PostgresOptions extends ReaderOptions {
   readonly start?: 'now' | 'snapshot';
   /** The replication slot. Default: the one that the pipeline has, or for a new pipeline `strandline_<pipeline>__<database>`. */
   readonly slot?: string;
-  /** The publication. Default `strandline_<pipeline>`. */
+  /** A publication that you manage. Without it, the pipeline uses `strandline_<pipeline>`, and adds new tables of `outboxes` to it. */
   readonly publication?: string;
   /** Whether to create the publication and the slot at the first start. Otherwise they are only checked. Default true. */
   readonly create?: boolean;
@@ -106,7 +106,8 @@ export interface PostgresConfig extends ReaderConfig {
   /** One entry for each name or pattern. */
   readonly outboxes: readonly OutboxTable[];
   readonly messages: OutboxMessages | null;
-  readonly start: 'now' | 'snapshot';
+  /** Null: a new pipeline begins at its set-up, or else now. */
+  readonly start: 'now' | 'snapshot' | null;
   readonly slot: string | null;
   readonly publication: string | null;
   readonly create: boolean;
@@ -147,7 +148,7 @@ const schema = z
     outbox: outbox.nullable().default(null),
     outboxes: outboxesSchema(outbox),
     messages: messagesSchema.nullable().default(null),
-    start: z.enum(['now', 'snapshot']).default('now'),
+    start: z.enum(['now', 'snapshot']).nullable().default(null),
     // The server's own rule for slot names (replication slots, ReplicationSlotValidateName).
     slot: z
       .string()
@@ -168,7 +169,7 @@ const schema = z
     path: ['outbox'],
     error: 'name the outbox table, or messages for a tableless outbox',
   })
-  .refine((config) => !config.filtered || config.start === 'now', {
+  .refine((config) => !config.filtered || config.start !== 'snapshot', {
     path: ['start'],
     error: 'must be now with filtered: a snapshot has the rows that the filter leaves out',
   })

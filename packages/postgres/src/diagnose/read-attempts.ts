@@ -30,7 +30,7 @@ export async function attemptReads(
   queries: DiagnosticQueries,
 ): Promise<readonly Finding[]> {
   const { config, offset, server, start } = facts;
-  const reads = { start: config.start, hasRun: offset !== null };
+  const reads = { start: config.start ?? 'now', hasRun: offset !== null };
   // The stream alone needs no privilege on the table.
   const isNeeded = readsTable || takesSnapshot(reads);
   if (!isNeeded && config.outboxes.length === 0) return [];

@@ -5,8 +5,8 @@ import { configError } from './errors.js';
 
 export interface InboxOptions {
   /**
-   * The name under which events are recorded: 1 to 50 characters of a-z, 0-9, - and _. Default: the pipeline's name. Two
-   * inboxes of one pipeline need different names.
+   * The name under which events are recorded: 1 to 50 characters of a-z, 0-9, - and _. Two inboxes of one pipeline need different
+   * names. Without one, events are recorded under the name of the pipeline, or of the replay that delivers them.
    */
   readonly name?: string;
   /**
@@ -53,7 +53,7 @@ export interface ValidOptions {
   readonly keep: number;
   readonly detectFailover: boolean;
   readonly connections?: number | undefined;
-  readonly shareTransactions?: boolean | undefined;
+  readonly shareTransactions: boolean;
 }
 
 /** Postgres truncates names at 63 bytes, and the index's name is longer than the table's. */
@@ -85,7 +85,7 @@ const schema = z.strictObject({
   ).default(DAY),
   detectFailover: z.boolean().default(true),
   connections: z.number().int().min(1).optional(),
-  shareTransactions: z.boolean().optional(),
+  shareTransactions: z.boolean().default(false),
 });
 
 /** @throws InboxError `INBOX_CONFIG`, which names the field, the value and the rule. */

@@ -44,8 +44,10 @@ export interface ValidAwsOptions extends CommonOptions {
   readonly region?: string | undefined;
   readonly endpoint?: string | undefined;
   readonly credentials?: object | undefined;
-  readonly maxBytes?: number | undefined;
 }
+
+/** Each service has its own default. */
+export const maxBytesSchema = size(z.number().int().min(1_024));
 
 export const awsSchema = z
   .strictObject({
@@ -61,7 +63,6 @@ export const awsSchema = z
         sessionToken: z.string().optional(),
       })
       .optional(),
-    maxBytes: size(z.number().int().min(1_024)).optional(),
   })
   .refine(
     ({ client, region, endpoint, credentials }) =>

@@ -6,7 +6,7 @@ import { UNSAFE_QUOTED, UNSAFE_TEXT } from '../shared/message.js';
 import { parseOptions } from '../shared/options.js';
 import { orderedRelay, type BrokerRelay } from '../shared/relay.js';
 import { AWS_CONCURRENCY, BatchingPublisher } from './batching-publisher.js';
-import { awsSchema, type AwsRelayOptions } from './options.js';
+import { awsSchema, maxBytesSchema, type AwsRelayOptions } from './options.js';
 import { AwsService, type QueueOrTopic } from './service.js';
 
 export interface RelaySnsOptions extends AwsRelayOptions {
@@ -28,7 +28,8 @@ interface Subscriptions {
   readonly Subscriptions?: readonly { readonly SubscriptionArn?: string; readonly Endpoint?: string }[];
 }
 
-const schema = awsSchema.safeExtend({
+export const snsSchema = awsSchema.safeExtend({
+  maxBytes: maxBytesSchema.default(256 * 1024),
   topicArn: z
     .string()
     .regex(/^arn:[\w-]+:sns:[\w-]+:\d+:[\w.-]+$/, 'must be like arn:aws:sns:REGION:ACCOUNT:NAME.fifo'),
@@ -42,8 +43,8 @@ const schema = awsSchema.safeExtend({
  * @throws BrokerError `BROKER_CONFIG`. The handler rejects with `BROKER_…`.
  */
 export function relaySns(options: RelaySnsOptions): BrokerRelay {
-  const valid = parseOptions('relaySns', schema, options);
-  const { topicArn: TopicArn, escapeQuotes, maxBytes = 256 * 1024 } = valid;
+  const valid = parseOptions('relaySns', snsSchema, options);
+  const { topicArn: TopicArn, escapeQuotes, maxBytes } = valid;
   const [, , , region, , name = ''] = TopicArn.split(':');
   const topic: QueueOrTopic = { service: 'SNS', name, label: `The SNS topic ${name}`, defaults: { region } };
   return orderedRelay(valid, {

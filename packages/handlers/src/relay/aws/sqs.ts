@@ -5,7 +5,7 @@ import { UNSAFE_TEXT } from '../shared/message.js';
 import { httpUrl, parseOptions } from '../shared/options.js';
 import { orderedRelay, type BrokerRelay } from '../shared/relay.js';
 import { AWS_CONCURRENCY, BatchingPublisher } from './batching-publisher.js';
-import { awsSchema, type AwsRelayOptions } from './options.js';
+import { awsSchema, maxBytesSchema, type AwsRelayOptions } from './options.js';
 import { AwsService, type QueueOrTopic } from './service.js';
 
 export interface RelaySqsOptions extends AwsRelayOptions {
@@ -13,7 +13,10 @@ export interface RelaySqsOptions extends AwsRelayOptions {
   readonly queueUrl: string;
 }
 
-const schema = awsSchema.safeExtend({ queueUrl: httpUrl });
+export const sqsSchema = awsSchema.safeExtend({
+  maxBytes: maxBytesSchema.default(1024 * 1024),
+  queueUrl: httpUrl,
+});
 
 /**
  * A handler that sends each event to an SQS FIFO queue, with its key as the message group, and settles it when SQS has
@@ -22,8 +25,8 @@ const schema = awsSchema.safeExtend({ queueUrl: httpUrl });
  * @throws BrokerError `BROKER_CONFIG`. The handler rejects with `BROKER_…`.
  */
 export function relaySqs(options: RelaySqsOptions): BrokerRelay {
-  const valid = parseOptions('relaySqs', schema, options);
-  const { queueUrl: QueueUrl, maxBytes = 1024 * 1024 } = valid;
+  const valid = parseOptions('relaySqs', sqsSchema, options);
+  const { queueUrl: QueueUrl, maxBytes } = valid;
   const queue = queueAt(new URL(QueueUrl));
   return orderedRelay(valid, {
     name: 'relaySqs',
