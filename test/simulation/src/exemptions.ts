@@ -78,7 +78,7 @@ export const EXEMPTIONS = {
   fullWindow: {
     page: 'docs/reference/promises.md',
     sentence:
-      "Without `deadLetters`, with `overflow: 'pause'` or `maxPerKey`, or at `parking.limits`, a stuck key keeps its events in the window (10,000 events by default).",
+      'With `maxPerKey`, or at `parking.limits`, a stuck key keeps its events in the window (10,000 events by default).',
     neededBy: ['delivery', 'a stuck key fills the window'],
   },
   fullKey: {

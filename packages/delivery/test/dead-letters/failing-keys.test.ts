@@ -130,7 +130,7 @@ describe('an event from beyond the window', () => {
   });
 
   it('counts its calls against retry.attempts', async () => {
-    const harness = await withBadKeys({ retry: { attempts: 7 } });
+    const harness = await withBadKeys({ retry: { attempts: 7 }, parking: { schedule: null } });
     harness.put(keysOf('bad', 120));
     await pass(120_000);
     expect(harness.calls).toHaveLength(120 * 7);

@@ -73,7 +73,11 @@ it('reports a key as overflowing until its dead letter fails or it is live again
 it('moves heads too when they alone fill the window, and keeps their attempts', async () => {
   const bad = keysOf('bad', 300);
   const retry = { attempts: 3, initialDelay: 10_000, jitter: 'none' } as const;
-  const { harness } = await withSlowKeys('failing', bad, { retry, breaker: false });
+  const { harness } = await withSlowKeys('failing', bad, {
+    retry,
+    breaker: false,
+    parking: { schedule: null },
+  });
   harness.put(bad);
   harness.put(GOOD);
   await pass(5_000);
@@ -118,7 +122,6 @@ describe('the log keeps', () => {
     ['a backlog on more keys than handlers', 100, 500, {}],
     ['a backlog on a few equally slow keys', 5, 200, {}],
     ['a backlog under a rate limit', 1, 0, { rateLimit: 5 }],
-    ["the events of a slow key with overflow: 'pause'", 1, 200, { overflow: 'pause' }],
     ['the events of a slow key with maxPerKey', 1, 200, { maxPerKey: 150 }],
   ])('%s', async (_, keys, milliseconds, options) => {
     const harness = await new SessionHarness().start({ ...SMALL, ...options });

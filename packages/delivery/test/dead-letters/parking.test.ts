@@ -468,8 +468,12 @@ describe('a key that fills its share of the window', () => {
 describe('parking.schedule', () => {
   it('retries a key after growing delays, which start over once the key has been live', async () => {
     const schedule = { initialDelay: 60_000, maxDelay: 150_000 };
-    const setup = await new Setup(new FaultyDeadLetters(), { parking: { poll: 10, schedule } }).start();
-    const { table, bad } = setup;
+    const bad = new Set<string>();
+    const setup = await new Setup(new FaultyDeadLetters(), {
+      parking: { poll: 10, schedule },
+      retry: { attempts: 1 },
+    }).start(({ id }) => (bad.has(id) ? Promise.reject(new Error('503')) : undefined));
+    const { table } = setup;
     const delays = (): number[] =>
       table.retryAts.map((at) => Math.round((Date.parse(at ?? '') - Date.now()) / 30_000) * 30_000);
     bad.add('1');
@@ -490,7 +494,7 @@ describe('parking.schedule', () => {
     await setup.stop();
   });
 
-  it('is off by default after a permanent failure, so the key waits for an operator', async () => {
+  it('does not apply after a permanent failure, so the key waits for an operator', async () => {
     const setup = await new Setup().start();
     setup.bad.add('1');
     setup.stream.give(events('a'), 2);

@@ -64,7 +64,7 @@ it.each([
 
 it('counts attempts and keeps the delay over a backoff spent in the table', async () => {
   const retry = { attempts: 3, initialDelay: 5_000, jitter: 'none' } as const;
-  const harness = await parked(['a'], { retry });
+  const harness = await parked(['a'], { retry, parking: { schedule: null } });
   harness.behave = () => Promise.reject(new Error('503'));
   await harness.operator.retry('shop', {});
   await pass(60_000);

@@ -6,6 +6,7 @@ import { pass, useManualClock } from '../helpers/manual-clock.js';
 useManualClock();
 
 const MINUTE = 60_000;
+const SOON = { initialDelay: 1_000, maxDelay: 1_000 };
 const QUICK = { initialDelay: 0, maxDelay: 0 };
 
 async function failing(options: Options, error: Error = new Error('503')): Promise<SessionHarness> {
@@ -18,11 +19,14 @@ async function failing(options: Options, error: Error = new Error('503')): Promi
 
 describe.each<[string, Options]>([
   ['parked', {}],
-  ['halted', { deadLetters: undefined }],
+  ["parked by onFailure: 'park'", { onFailure: 'park' }],
+  ['parked after 3 attempts', { retry: { attempts: 3 } }],
+  ['parked with retry.maxElapsed', { retry: { maxElapsed: MINUTE } }],
+  ['halted without a SQL store', { deadLetters: undefined }],
   ['halted at a full table', { parking: { limits: { perKey: 1, inAll: 1 } } }],
 ])('a key that is %s', (name, options) => {
   it('by a retryable error is tried again after 30, 60 and 120 seconds, and goes on in order', async () => {
-    const harness = await new SessionHarness().start({ ...options, retry: QUICK });
+    const harness = await new SessionHarness().start({ ...options, retry: { ...QUICK, ...options.retry } });
     if (name.includes('full')) {
       harness.behave = () => Promise.reject(new PermanentError('takes the only row'));
       harness.put(['other']);
@@ -42,21 +46,33 @@ describe.each<[string, Options]>([
 
 describe.each<[string, Options]>([
   ['parked', {}],
-  ['halted', { deadLetters: undefined }],
+  ['halted', { onFailure: 'halt' }],
 ])('a %s key waits for an operator', (_, base) => {
   it.each<[string, Options, Error | undefined, number]>([
     ['after a permanent error', {}, new PermanentError('no'), 1],
     ['after an error that is not retryable', { retry: { retryable: () => false } }, undefined, 1],
     ['with parking.schedule: null', { parking: { schedule: null } }, undefined, 10],
-    ['with retry.attempts', { retry: { attempts: 3 } }, undefined, 3],
-    ['with retry.maxElapsed', { retry: { maxElapsed: MINUTE } }, undefined, 10],
-    ['with onFailure', { onFailure: 'deadLetters' in base ? 'halt' : 'park' }, undefined, 10],
+    [
+      'after a permanent error, with any schedule',
+      { parking: { schedule: SOON } },
+      new PermanentError('no'),
+      1,
+    ],
   ])('%s', async (_case, options, error, calls) => {
     const harness = await failing({ ...base, ...options }, error);
     await pass(3 * MINUTE);
     expect(harness.calls).toHaveLength(calls);
   });
 });
+
+it.each<Options>([{ onFailure: 'halt' }, { onFailure: 'halt', parking: { schedule: SOON } }])(
+  'does not retry a key that the policy has halted, with %j',
+  async (options) => {
+    const harness = await failing(options);
+    await pass(3 * MINUTE);
+    expect(harness.calls).toHaveLength(10);
+  },
+);
 
 it('keeps the schedule of a parked key over a restart', async () => {
   const harness = await failing({});
@@ -85,8 +101,14 @@ it('does not release a key that an operator has parked', async () => {
 });
 
 it('does not retry a halted key while an operator holds it', async () => {
-  const harness = await failing({ deadLetters: undefined });
-  harness.session.executor.holds.add(['a']);
+  const harness = await failing(
+    { parking: { limits: { perKey: 1, inAll: 1 } } },
+    new PermanentError('takes the only row'),
+  );
+  harness.behave = () => Promise.reject(new Error('503'));
+  harness.put(['b']);
+  await pass(500);
+  harness.session.executor.holds.add(['b']);
   await pass(3 * MINUTE);
-  expect(harness.calls).toHaveLength(10);
+  expect(harness.calls.filter(({ event }) => event.key === 'b')).toHaveLength(10);
 });

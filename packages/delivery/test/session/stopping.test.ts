@@ -20,7 +20,7 @@ class Shop extends SessionHarness {
     onTestFinished(() => {
       this.unblock.open();
     });
-    return super.start({ commitInterval: 1_000, ...options });
+    return super.start({ commitInterval: 1_000, handlerTimeout: Infinity, ...options });
   }
 
   /** Seconds. */
@@ -62,6 +62,8 @@ describe('a stop with a call that is known to hang', () => {
     ['has exceeded handlerTimeout', { handlerTimeout: 1_000 }, 2_000, 5],
     ['exceeds handlerTimeout meanwhile', { handlerTimeout: 2_000 }, 100, 10],
     ['is reported as hung', {}, 32_000, 10],
+    ['has timed out, with a long drainTimeout', { handlerTimeout: 1_000, drainTimeout: '5m' }, 2_000, 5],
+    ['has outlasted a long drainTimeout', { handlerTimeout: Infinity, drainTimeout: '5m' }, 302_000, 10],
     ['is in a batch across keys', { handlerTimeout: 1_000, batch: { across: 'keys', max: 1 } }, 2_000, 5],
   ])('does not wait out drainTimeout if it %s, and saves the rest', async (_, options, age, seconds) => {
     const shop = await new Shop().start(options);
@@ -116,13 +118,6 @@ describe('a stop with a call that is known to hang', () => {
     await pass(1_000);
     expect(shop.calls.map(({ event }) => event.key)).toEqual(['hung', 'other', 'hung']);
   });
-
-  it('leaves it the whole of an explicit drainTimeout', async () => {
-    const shop = await new Shop().start({ handlerTimeout: 1_000, drainTimeout: 20_000 });
-    shop.put(['hung']);
-    await pass(2_000);
-    expect(await shop.timeToStop()).toBe(25);
-  });
 });
 
 describe('a stop with a slow call', () => {
@@ -132,6 +127,16 @@ describe('a stop with a slow call', () => {
     await pass(25_000);
     expect([await shop.timeToStop(), shop.isComplete]).toEqual([25, true]);
   });
+
+  it.each([Infinity, 300_000])(
+    'awaits one for which drainTimeout was raised, with a handlerTimeout of %d',
+    async (handlerTimeout) => {
+      const shop = await new Shop().start({ handlerTimeout, drainTimeout: '5m' });
+      shop.put(['240000']);
+      await pass(220_000);
+      expect([await shop.timeToStop(), shop.isComplete]).toEqual([20, true]);
+    },
+  );
 
   it('awaits one that is reported as hung, if such calls have succeeded before', async () => {
     const shop = await new Shop().start();

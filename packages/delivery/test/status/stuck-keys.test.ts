@@ -118,7 +118,8 @@ describe('an outage', () => {
   const full = Object.assign(new Error('the queue is full'), { code: 'FULL', isKnownOutage: true });
 
   test.each([
-    [23, REFUSED, { retry: { maxElapsed: 80_000 } }, /^Fix the cause soon/],
+    [23, REFUSED, { retry: { maxElapsed: 80_000 }, parking: { schedule: null } }, /^Fix the cause soon/],
+    [23, REFUSED, { retry: { maxElapsed: 80_000 } }, /^No action needed here/],
     [2, full, { retry: { maxElapsed: 80_000 }, onFailure: 'skip' }, /^Fix the cause soon/],
     [2, REFUSED, { onFailure: 'skip' }, /^Fix the cause soon/],
     [2, REFUSED, { retry: { attempts: Infinity } }, /^(No action needed here|Nothing, if)/],
@@ -158,19 +159,27 @@ test.each([
   [{ onFailure: 'halt' }, /^No$/],
 ] as const)('a halted key says whether a slow retry is due, with %j', async (options, resumes) => {
   const harness = await OutageHarness.start({
-    deadLetters: undefined as never,
+    parking: { limits: { perKey: 1, inAll: 1 } },
     retry: { maxDelay: 100 },
     ...options,
   });
+  harness.append(['poison that fills the table']);
+  await pass(5_000);
   harness.append(['poison']);
   await pass(5_000);
   const { stuck, explainer } = await seen(harness);
-  expect(stuck).toMatchObject([{ state: 'halted', resumes: expect.stringMatching(resumes) as string }]);
-  expect(explainer.of('poison', (await harness.pipeline.strands()).strands[0])?.resumes).toMatch(resumes);
+  const isPoison = ({ key }: { key: string }): boolean => key === 'poison';
+  expect(stuck.find(isPoison)).toMatchObject({
+    state: 'halted',
+    resumes: expect.stringMatching(resumes) as string,
+  });
+  expect(explainer.of('poison', (await harness.pipeline.strands()).strands.find(isPoison))?.resumes).toMatch(
+    resumes,
+  );
 });
 
 test('deferred and hung keys are told apart from failing ones', async () => {
-  const harness = await OutageHarness.start();
+  const harness = await OutageHarness.start({ handlerTimeout: Infinity });
   const release = new AbortController();
   harness.behave = ({ key }) => {
     if (key === 'later') throw new DeferError(100_000);

@@ -51,7 +51,7 @@ export function define(world: World, role: string, { name, projection, startFrom
       concurrency: 2,
       onFailure: 'park',
       breaker: false,
-      parking: { poll: 250 },
+      parking: { poll: 250, schedule: null },
       drainTimeout: 500,
       log: world.loggerOf(process),
     }),

@@ -86,7 +86,7 @@ export class Client {
         ...(setup.overflows && { maxPerKey: 2, overflow: 'park' as const }),
         onUndeliverable: 'park',
         breaker: false,
-        parking: { poll: 250 },
+        parking: { poll: 250, schedule: null },
         drainTimeout: 500,
         log: world.loggerOf(process),
       }),

@@ -80,7 +80,11 @@ export function configOf(world: World): PipelineConfig {
       jitter: options.jitter,
     },
     window: { events: options.window },
-    ...(options.overflow !== 'automatic' && { maxPerKey: options.maxPerKey, overflow: options.overflow }),
+    // Any limit turns automatic overflow off, even one that no key reaches.
+    ...(options.overflow !== 'automatic' && {
+      maxPerKey: Math.min(options.maxPerKey, Number.MAX_SAFE_INTEGER),
+      overflow: options.overflow,
+    }),
     onFailure: options.onFailure,
     handlerTimeout: options.handlerTimeout,
     commitInterval: options.commitInterval,
@@ -95,8 +99,7 @@ export function configOf(world: World): PipelineConfig {
   const defaults = unattended && {
     retry: { ...common.retry, attempts: undefined },
     onFailure: undefined,
-    // Leaving both unset turns automatic overflow on.
-    ...(options.maxPerKey === Infinity ? { maxPerKey: undefined, overflow: undefined } : {}),
+    maxPerKey: options.maxPerKey === Infinity ? Infinity : common.maxPerKey,
     parking: { ...common.parking, schedule: undefined },
     breaker: { keys: unattended.breakerKeys },
     rateLimit: unattended.rateLimit,

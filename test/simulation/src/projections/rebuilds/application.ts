@@ -93,7 +93,7 @@ export class Application {
       onFailure: 'park',
       onUndeliverable: 'park',
       breaker: false,
-      parking: { poll: 250 },
+      parking: { poll: 250, schedule: null },
       drainTimeout: 500,
       log: this.#loggerOf(process),
     } as const;
