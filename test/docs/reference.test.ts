@@ -5,17 +5,12 @@ import { SourceTypes } from '../surface/src/source-types.ts';
 import { root } from './pages.js';
 import { adminApiPage } from './reference/admin-api.js';
 import { cliPage } from './reference/cli.js';
-import { configurationPage } from './reference/configuration.js';
+import { configurationPage, ENTRIES } from './reference/configuration.js';
 import { doctorPage } from './reference/doctor.js';
 import { errorsPage } from './reference/errors.js';
 import { metricsPage } from './reference/metrics.js';
 import { OptionTables } from './reference/options.js';
 import { readSources } from './reference/sources.js';
-
-const ENTRIES = [
-  ...['index', 'admin', 'metrics', 'tracing'].map((name) => `packages/strandline/src/${name}.ts`),
-  'packages/outbox/src/index.ts',
-];
 
 let types: SourceTypes;
 let sources: string[];

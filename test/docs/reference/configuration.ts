@@ -3,6 +3,12 @@ import type { SourceTypes } from '../../surface/src/source-types.ts';
 import { code, page, requireNone, table } from './markdown.js';
 import { OptionTables, type Section } from './options.js';
 
+/** The modules whose exports the reference describes. */
+export const ENTRIES: readonly string[] = [
+  ...['index', 'admin', 'metrics', 'tracing'].map((name) => `packages/strandline/src/${name}.ts`),
+  'packages/outbox/src/index.ts',
+];
+
 const FIRST_NEEDS = `
 Most pipelines need only the [six options that \`init\` writes](#what-init-writes), one or two [more](#often-added), and these exports of
 \`strandline\`:
