@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { startPostgres } from '@strandline/servers';
-import { deadLetters, definePipeline, fileOffsets, postgres } from 'strandline';
+import { definePipeline, fileOffsets, postgres } from 'strandline';
 import { startAdmin } from 'strandline/admin';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -78,8 +78,6 @@ function pipelineOn(url, directory, mailer) {
       retention: { age: 3_600_000 },
     }),
     offsets: fileOffsets({ directory }),
-    deadLetters: deadLetters({ postgres: { url } }),
-    history: {},
     groups: { by: ({ key }) => SHOPS[Number(key) % SHOPS.length] },
     handlerTimeout: HANDLER_TIMEOUT,
     retry: { attempts: Infinity, maxDelay: 30_000 },

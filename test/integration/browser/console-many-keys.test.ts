@@ -19,6 +19,7 @@ test('the console sorts, searches and pages through more keys than it can show',
     offsets: memoryOffsets(),
     retry: { attempts: 1_000 },
     concurrency: KEYS,
+    handlerTimeout: Infinity,
     window: { events: 2 * KEYS },
     log,
     handle: async ({ id }, ctx) => {

@@ -1,5 +1,5 @@
 import { startAdmin, type Admin, type AdminSettings } from 'strandline/admin';
-import { deadLetters, definePipeline, mysql, PermanentError, postgres, redisOffsets } from 'strandline';
+import { definePipeline, mysql, PermanentError, postgres, redisOffsets } from 'strandline';
 import type { HandlerContext, OutboxEvent, Pipeline, PipelineOptions, Source } from 'strandline';
 import {
   ADMIN_TOKEN,
@@ -34,7 +34,6 @@ export interface Handled {
 
 /** Pipelines on an outbox of their own, and consoles that show them. */
 export class ConsoleStage implements AsyncDisposable {
-  readonly kind: DatabaseKind;
   readonly outbox: TestOutbox;
   readonly redis: TestRedis;
   readonly log = new TestLog();
@@ -57,12 +56,11 @@ export class ConsoleStage implements AsyncDisposable {
   static async open(kind: DatabaseKind, retry: Retry = FAST_RETRY): Promise<ConsoleStage> {
     const [outbox, redis] = await Promise.all([testOutbox(kind), testRedis()]);
     if (kind === 'postgres') await runSql(outbox.url, 'alter table outbox add column type text');
-    return new ConsoleStage(kind, outbox, redis, retry);
+    return new ConsoleStage(outbox, redis, retry);
   }
 
-  private constructor(kind: DatabaseKind, outbox: TestOutbox, redis: TestRedis, retry: Retry) {
+  private constructor(outbox: TestOutbox, redis: TestRedis, retry: Retry) {
     this.#retry = retry;
-    this.kind = kind;
     this.outbox = outbox;
     this.redis = redis;
     this.pipeline = this.define('orders');
@@ -70,14 +68,11 @@ export class ConsoleStage implements AsyncDisposable {
 
   /** Another one on the same outbox, or the same one as another process would have it. */
   define(name: string, options: Pick<PipelineOptions, 'groups' | 'retry'> = {}): Pipeline {
-    const { url } = this.outbox;
     const pipeline = definePipeline({
       name,
       source: this.#source(name),
       offsets: redisOffsets({ url: this.redis.url, keyPrefix: this.redis.prefix }),
-      deadLetters: deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
       retry: this.#retry,
-      history: {},
       window: { bytes: 256 * 1024 * 1024 },
       log: this.log,
       handle: (event, ctx) => this.#handle(event, ctx),

@@ -2,7 +2,6 @@
    answers are read as whoever uses the API reads them */
 import { AdminServer, parseAddress } from '@strandline/admin';
 import { startRedis } from '@strandline/servers';
-import type { DatabaseKind } from '@strandline/test-kit';
 import {
   ADMIN_TOKEN,
   adminFetch,
@@ -14,7 +13,6 @@ import {
   type TestRedis,
 } from '@strandline/test-kit';
 import {
-  deadLetters,
   definePipeline,
   mysql,
   PermanentError,
@@ -45,9 +43,8 @@ class Shop implements AsyncDisposable {
   url = '';
 
   /** @param patience milliseconds that the offset store has to answer */
-  constructor(kind: DatabaseKind, outbox: TestOutbox, redis: TestRedis, patience = 5_000) {
+  constructor(outbox: TestOutbox, redis: TestRedis, patience = 5_000) {
     const gone = new Promise<void>((resolve) => (this.letGo = resolve));
-    const url = outbox.url;
     this.pipeline = definePipeline({
       name: 'orders',
       source: sourceOf(outbox),
@@ -55,7 +52,6 @@ class Shop implements AsyncDisposable {
         ...{ url: redis.url, keyPrefix: redis.prefix },
         ...{ connectTimeout: patience, commandTimeout: patience },
       }),
-      deadLetters: deadLetters(kind === 'postgres' ? { postgres: { url } } : { mysql: { url } }),
       retry: { initialDelay: 3_600_000, maxDelay: 3_600_000, jitter: 'none' },
       log: this.log,
       handle: async ({ key, id }) => {
@@ -112,7 +108,7 @@ describe.each(['postgres', 'mysql'] as const)('the admin API on %s', (kind) => {
   test('finds what is stuck, why, since when and what it holds up, and does what is asked', async () => {
     await using outbox = await testOutbox(kind);
     await using redis = await testRedis();
-    await using shop = new Shop(kind, outbox, redis);
+    await using shop = new Shop(outbox, redis);
     await shop.start();
     const payload = JSON.stringify({ text: PAYLOAD });
     const [, flaky] = await outbox.insert(
@@ -199,7 +195,7 @@ describe.each(['postgres', 'mysql'] as const)('the admin API on %s', (kind) => {
   test('bookmarks, replays, pausing, and what is told once a second', async () => {
     await using outbox = await testOutbox(kind);
     await using redis = await testRedis();
-    await using shop = new Shop(kind, outbox, redis);
+    await using shop = new Shop(outbox, redis);
     await shop.start();
     await outbox.insert([{ key: 'a' }]);
     await waitUntil('it is handled', () => shop.handled.length === 1);
@@ -250,7 +246,7 @@ describe.each(['postgres', 'mysql'] as const)('the admin API on %s', (kind) => {
 test('what is wrong is told with a code and a remedy, and every route is described', async () => {
   await using outbox = await testOutbox('postgres');
   await using redis = await testRedis();
-  await using shop = new Shop('postgres', outbox, redis);
+  await using shop = new Shop(outbox, redis);
   await shop.start();
   const wrong: readonly [() => Promise<Answer>, number, string][] = [
     [() => shop.get('/pipelines/none'), 404, 'ADMIN_NOT_FOUND'],
@@ -292,8 +288,8 @@ test('a standby and an idle owner are not ready while the offset store is away, 
   await using outbox = await testOutbox('postgres');
   await using server = await startRedis({ exclusive: true });
   const redis = { url: server.url, prefix: 'away' } as TestRedis;
-  await using owner = new Shop('postgres', outbox, redis, 500);
-  await using standby = new Shop('postgres', outbox, redis, 500);
+  await using owner = new Shop(outbox, redis, 500);
+  await using standby = new Shop(outbox, redis, 500);
   await owner.start();
   await standby.start();
   const readyz = async ({ url }: Shop): Promise<number> => (await fetch(new URL('/readyz', url))).status;
@@ -323,7 +319,7 @@ test('a standby and an idle owner are not ready while the offset store is away, 
 test('errors that are filled with anything park their key like others', async () => {
   await using outbox = await testOutbox('postgres');
   await using redis = await testRedis();
-  await using shop = new Shop('postgres', outbox, redis);
+  await using shop = new Shop(outbox, redis);
   await shop.start();
   await outbox.insert([{ key: 'odd' }, { key: 'fine' }]);
   await waitUntil('it is parked, and others go on', async () => {

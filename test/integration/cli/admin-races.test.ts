@@ -9,7 +9,7 @@ import {
   testRedis,
   waitUntil,
 } from '@strandline/test-kit';
-import { deadLetters, definePipeline, postgres, redisOffsets, type Pipeline } from 'strandline';
+import { definePipeline, postgres, redisOffsets, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 
 const KEYS = ['a', 'b', 'c', 'd', '__proto__', '../%2f', '\u{1F600}', '\u202Ertl'];
@@ -40,7 +40,6 @@ test("operators who get in each other's way over two processes lose nothing and 
         ...(outbox.sourceChoice() as { postgres: Parameters<typeof postgres>[0] }).postgres,
       }),
       offsets: redisOffsets({ url: redis.url, keyPrefix: redis.prefix }),
-      deadLetters: deadLetters({ postgres: { url: outbox.url } }),
       parking: { poll: 50 },
       retry: { initialDelay: 20, maxDelay: 20 },
       log,

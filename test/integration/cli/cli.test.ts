@@ -161,7 +161,7 @@ describe('strandline run', () => {
       db,
       `name: 'mails', source: postgres({ url: '${db.url}', slot: '${db.slot('mails')}', outbox: { table: 'mails', id: 'id', key: 'key' } }),`,
     );
-    write('strandline.config.mts', config(`[${pipeline(db)}, ${mails}]`));
+    write('strandline.config.mts', config(`[${pipeline(db, "onUndeliverable: 'stop'")}, ${mails}]`));
     const command = strandline();
     await command.says('ready: running orders, mails');
 

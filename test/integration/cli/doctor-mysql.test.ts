@@ -1,4 +1,4 @@
-import { MysqlTestOutbox, TestLog } from '@strandline/test-kit';
+import { MysqlTestOutbox, savedOffset, TestLog } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2';
 import { definePipeline, memoryOffsets, mysql, type Source } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -109,7 +109,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
       handle: () => undefined,
     });
     await pipeline.start();
-    const offset = await offsets.load('orders');
+    const offset = await savedOffset(offsets, 'orders');
     const outbox = { table: 'outbox', id: 'id', key: 'key' };
     const running = await patient.diagnose({ outbox }, { offset }, false);
     expect(running.get('mysql-owner')?.found).toMatch(

@@ -1,7 +1,7 @@
 import { PostgresDatabase } from '@strandline/postgres/setup';
 import type { DiagnosisRequest } from '@strandline/core';
 import { startPgBouncer, startPostgres, type PostgresServer } from '@strandline/servers';
-import { outboxSource, PostgresTestOutbox, TestLog, waitUntil } from '@strandline/test-kit';
+import { outboxSource, PostgresTestOutbox, savedOffset, TestLog, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import { definePipeline, memoryOffsets, postgres, type Source } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -141,13 +141,13 @@ describe('the slot', () => {
     await pipeline.start();
     const diagnose = async (request: Partial<DiagnosisRequest> = {}): Promise<Findings> =>
       patient.diagnose({}, request, false);
-    const running = await diagnose({ offset: await offsets.load('orders') });
+    const running = await diagnose({ offset: await savedOffset(offsets, 'orders') });
     expect(problems(running)).toEqual({});
     expect(running.get('postgres-slot-reader')?.found).toContain(
       'this pipeline is reading the slot: strandline/orders/',
     );
     expect(running.get('postgres-offset')?.result).toBe('pass');
-    const saved = await offsets.load('orders');
+    const saved = await savedOffset(offsets, 'orders');
     await pipeline.stop();
     if (saved === null) throw new Error('nothing was saved');
 

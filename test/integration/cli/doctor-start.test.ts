@@ -24,7 +24,7 @@ function sqlStore({ url }: TestOutbox): DeadLetterStore {
   return deadLetters(url.startsWith('postgres') ? { postgres: { url } } : { mysql: { url } });
 }
 
-/** A pipeline with a SQL store, across its restarts. The key `parked` fails. */
+/** A pipeline across its restarts. The key `parked` fails. */
 class App {
   readonly offsets = new Map<string, Offset>();
   readonly handled: string[] = [];
@@ -46,8 +46,6 @@ class App {
       name: 'orders',
       source: this.source(),
       offsets: memoryOffsets({ storage: this.offsets }),
-      deadLetters: sqlStore(this.outbox),
-      history: {},
       log: new TestLog(),
       handle: ({ key }) => {
         if (key === 'parked') throw new PermanentError('refused');
@@ -108,7 +106,9 @@ describe.each(databaseKinds)('%s', (kind) => {
     await using outbox = await testOutbox(kind);
     const app = new App(outbox);
     const schema =
-      kind === 'postgres' ? "like 'strandline%'" : "like 'strandline%' and table_schema = database()";
+      kind === 'postgres'
+        ? "like 'strandline%'"
+        : "like 'strandline%' and table_schema = concat('strandline_', database())";
     expect(await app.failures()).toEqual([]);
     expect(
       await app.sql(`select table_name from information_schema.tables where table_name ${schema}`),

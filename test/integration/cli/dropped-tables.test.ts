@@ -30,7 +30,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       one.folder.file(CONFIG),
       `import { appendFileSync, writeFileSync } from 'node:fs';
       import { definePipeline, env, fileOffsets, PermanentError, ${source} } from 'strandline';
-      export default definePipeline({ name: 'shop', defaults: '0.7', onGap: 'repair', offsets: fileOffsets({ directory: 'offsets' }),
+      export default definePipeline({ name: 'shop', onGap: 'repair', offsets: fileOffsets({ directory: 'offsets' }),
         source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: { preset: 'strandline' } }),
         onReplayStart: () => writeFileSync('seen', ''),
         handle({ type }) {

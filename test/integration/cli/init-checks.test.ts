@@ -3,7 +3,7 @@ import type { Finding } from '@strandline/core';
 import { withConnection } from '@strandline/servers';
 import { databaseKinds, runSql, TestLog, type DatabaseKind } from '@strandline/test-kit';
 import pg from 'pg';
-import { deadLetters, definePipeline, memoryOffsets, mysql, postgres, type Pipeline } from 'strandline';
+import { definePipeline, memoryOffsets, mysql, postgres, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { DEAD_LETTER_TABLES } from '../../../packages/mysql/src/setup/plan.js';
 import { shop, type Shop } from '../shared/foreign-outbox.js';
@@ -77,15 +77,9 @@ class Project extends InitFolder {
   tenantPipeline(start: 'now' | 'snapshot', log = new TestLog()): Pipeline {
     const { url } = this;
     const options = { url, start, outboxes: { table: this.pattern, id: 'id', key: 'k' } };
-    const isPostgres = this.kind === 'postgres';
     const pipeline = definePipeline({
-      ...{ name: this.db.name, offsets: memoryOffsets(), log, history: {}, handle: () => undefined },
-      source: isPostgres ? postgres(options) : mysql(options),
-      deadLetters: deadLetters(
-        isPostgres
-          ? { postgres: { url }, schema: 'strandline' }
-          : { mysql: { url }, schema: `strandline_${this.db.name}` },
-      ),
+      ...{ name: this.db.name, offsets: memoryOffsets(), log, handle: () => undefined },
+      source: this.kind === 'postgres' ? postgres(options) : mysql(options),
     });
     pipeline.finished.catch(() => undefined);
     this.#pipelines.push(pipeline);
@@ -190,27 +184,27 @@ describe.each(databaseKinds)('init --apply on %s', (kind) => {
 });
 
 describe('init on Postgres', () => {
-  test('refuses a name whose publication is for another table, or whose slot is in another database', async () => {
+  test('refuses a name whose publication is for another table', async () => {
     await using project = await Project.create('postgres');
-    await using other = await Project.create('postgres');
-    const { name, role } = project.db;
-    const expectRefusal = async (
-      url: string,
-      table: string,
-      reason: string,
-      ...more: string[]
-    ): Promise<void> => {
-      const flags = ['--url', url, '--table', table, '--name', name, '--role', role, '--key', 'k', '--apply'];
-      const { code, stdout, stderr } = await other.folder.ask(['init', ...flags, ...more]);
-      expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
-      expect(stderr).toContain(reason);
-    };
+    const { name, role, url } = project.db;
     await project.db.run(`create table second ${COLUMNS};
       create publication strandline_${name} for table outbox with (publish_via_partition_root = true)`);
-    await expectRefusal(project.db.url, 'second', 'is for public.outbox');
-    await project.db.run(`select pg_create_logical_replication_slot('strandline_${name}', 'pgoutput')`);
-    // With defaults, each database has its own slot.
-    await expectRefusal(other.db.url, 'outbox', `belongs to the database ${name}`, '--no-dead-letters');
+    const flags = [
+      '--url',
+      url,
+      '--table',
+      'second',
+      '--name',
+      name,
+      '--role',
+      role,
+      '--key',
+      'k',
+      '--apply',
+    ];
+    const { code, stdout, stderr } = await project.folder.ask(['init', ...flags]);
+    expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
+    expect(stderr).toContain('is for public.outbox');
   });
 
   test('exits with 1 if the role cannot do what the catalog allows, and doctor reports the same', async () => {

@@ -7,9 +7,7 @@ import type { InitReport } from '../../../packages/cli/src/init/report.js';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 import { CommandFolder, CONFIG, type Answered } from '../shared/strandline-command.js';
 
-const RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'];
 const STUB = /ctx\.log\.info\(.*\);/;
-const STORE = /^ {2}(deadLetters|history|onUndeliverable|onPartialReplay):.*\n/gm;
 
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout: 120_000 }, (kind) => {
   const isPostgres = kind === 'postgres';
@@ -20,12 +18,21 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
     return () => server[Symbol.asyncDispose]();
   });
 
-  /** What the `init` of a release wrote in this database, for a pipeline of the same name. */
-  function released(version: string, database: string): string {
-    const file = `${version}-${isPostgres ? 'postgres' : 'mysql'}.txt`;
+  /** What the `init` of 0.7.0 wrote in this database, for a pipeline of the same name. */
+  function released(database: string): string {
+    const file = `0.7.0-${isPostgres ? 'postgres' : 'mysql'}.txt`;
     return readFileSync(path.join(import.meta.dirname, 'released-configs', file), 'utf8')
       .replaceAll('shop', database)
       .replace("'orders'", `'${database}'`);
+  }
+
+  /** A config that names its MySQL database in the table, and perhaps in the SQL store. */
+  function naming(database: string, namesStore = true): string {
+    const config = released(database).replace("table: 'outbox'", `table: '${database}.outbox'`);
+    const store = `deadLetters({ mysql: { url: env('STRANDLINE_DATABASE_URL') }, schema: 'strandline_${database}' })`;
+    return namesStore
+      ? config.replace('import {', '$& deadLetters,').replace('  offsets:', `  deadLetters: ${store},\n$&`)
+      : config;
   }
 
   /** A new database, and a folder with a config. The role has the name of the database. */
@@ -69,9 +76,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
 
   const textsOf = ({ steps }: InitReport) => steps.map(({ text }) => text).join('\n');
 
-  test.each(RELEASES)('checks the unedited config of %s', async (version) => {
-    const name = `release${version.replaceAll('.', '')}`;
-    const shop = await project(name, released(version, name));
+  test('checks the unedited config of 0.7.0', async () => {
+    const name = 'released';
+    const shop = await project(name, released(name));
     expect(await shop.apply()).toMatchObject({ complete: true, checks: { skipped: null } });
     await server.run(
       isPostgres ? `alter role ${name} connection limit 7` : `alter user ${name} with max_user_connections 8`,
@@ -82,7 +89,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
   });
 
   test("grants for the options of a config with the user's code, and records its first start", async () => {
-    const config = released('0.6.0', 'coded')
+    const config = released('coded')
       .replace('// prune: {', 'prune: {')
       .replace(/<column.*>/, 'id');
     const shop = await project('coded', `console.log('loaded'); setInterval(() => {}, 1000);\n${config}`);
@@ -90,7 +97,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
     expect(textsOf(report)).toMatch(/grant .*delete on \S*outbox/);
     expect(report.notes.join()).toContain('delivers every row');
     expect(report.checks?.skipped).toContain(CONFIG);
-    shop.write(released('0.6.0', 'coded'));
+    shop.write(released('coded'));
     await server.pay('coded', 1);
     expect(await shop.delivered()).toEqual(['1', '2']);
   });
@@ -105,7 +112,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       writeFileSync('seen', JSON.stringify([process.argv, process.env]));
       ${connect}
       await client.query('create table totals (id int)');
-      ${released('0.5.0', 'guarded')}`,
+      ${released('guarded')}`,
     );
     const url = server.url('guarded');
     const { username, password } = new URL(url);
@@ -135,7 +142,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
   if (isPostgres) {
     test("setup keeps the administrator's URL out of a config's arguments", async () => {
       const top = "import { writeFileSync } from 'node:fs'; writeFileSync('seen', process.argv.join());";
-      const shop = await project('argv', `${top}\n${released('0.6.0', 'argv')}`);
+      const shop = await project('argv', `${top}\n${released('argv')}`);
       const { code, stderr } = await shop.ask(['setup', '--sql', `--url=${server.url('argv')}`]);
       expect(code, stderr).toBe(0);
       expect(shop.read('seen')).toContain(':<password>@');
@@ -145,13 +152,13 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
 
   describe("beside production's config", () => {
     test.each([
-      ['recorded', (text: string) => text],
-      ['storeless', (text: string) => text.replaceAll(STORE, '')],
-    ])('refuses, and its remedy separates the environments (%s)', async (name, edit) => {
+      ['named', true],
+      ['implied', false],
+    ])('refuses, and its remedy separates the environments (%s store)', async (name, namesStore) => {
       const live = await project(name, '');
-      let config = edit(released('0.5.0', name)).replace('./offsets', live.folder.file('offsets'));
+      let config = naming(name, namesStore).replace('./offsets', live.folder.file('offsets'));
       live.write(config);
-      await live.apply(...(name === 'recorded' ? [] : ['--no-dead-letters']));
+      await live.apply();
       expect(await live.delivered()).toEqual(['1']);
       await server.pay(name, 2);
 
@@ -166,17 +173,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       expect(refusal).not.toMatch(/--name|reset/);
 
       const [, from = '', to = ''] = /change ('.*?') to ('.*?')/.exec(refusal) ?? [];
-      config = config
-        .replace(from, to)
-        .replace('  source:', `  ${/add (defaults: '.*?')/.exec(refusal)?.[1] ?? ''},\n$&`);
+      config = config.replace(from, to);
       if (refusal.includes('remove deadLetters')) config = config.replace(/^ {2}deadLetters:.*\n/m, '');
       for (const one of [live, staging]) one.write(config);
       expect(await staging.apply()).toMatchObject({ complete: true });
       expect(await staging.delivered()).toEqual(['1']);
-      if (refusal.includes('needs strandline setup')) {
-        const setup = await live.ask(['setup', '--url', server.url(name)]);
-        expect(setup.code, setup.stdout + setup.stderr).toBe(0);
-      }
       expect(await live.delivered()).toEqual(['2', '3']);
     });
 
@@ -207,7 +208,7 @@ handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32
       if (name === 'several')
         await server.run('drop table several.payments', 'create table several.payments like several.outbox');
       const file = name === 'yaml' ? 'strandline.yaml' : CONFIG;
-      const staging = await project(`${name}_staging`, edit(released('0.5.0', name)), file);
+      const staging = await project(`${name}_staging`, edit(naming(name)), file);
       const { code, stderr } = await staging.init('--apply');
       expect([code, stderr]).toEqual([2, expect.stringContaining(`reads ${name}.`)]);
     });
@@ -217,7 +218,7 @@ handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32
       ['halfway', (text: string) => text.replace("'halfway.outbox'", "'outbox'"), []],
     ])('only warns if it grants nothing of production: %s', async (name, edit, flags) => {
       await server.create(name);
-      const staging = await project(`${name}_staging`, edit(released('0.5.0', name)));
+      const staging = await project(`${name}_staging`, edit(naming(name)));
       const report = await staging.apply(...flags);
       expect(report.notes.join()).toContain('another environment');
       expect(report).toMatchObject({ complete: false, checks: { findings: [] } });
@@ -227,7 +228,7 @@ handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32
 
   describe('beside a config that reads another database on purpose', () => {
     const reading = (name: string, table: string) =>
-      released('0.6.0', name).replace("table: 'outbox'", `table: '${table}'`);
+      released(name).replace("table: 'outbox'", `table: '${table}'`);
 
     test('grants that table with a warning if this database has none of its name', async () => {
       await server.create('billing');

@@ -2,8 +2,6 @@ import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { Services, type Service } from '../shared/init-services.js';
 
-const NO_HISTORY = /^ {2}history: .*$/m;
-
 async function expectHealthy(service: Service): Promise<void> {
   await using pipeline = await service.define();
   const findings = (await pipeline.deadLetters?.diagnose()) ?? [];
@@ -52,19 +50,6 @@ describe.each(databaseKinds)('a second init with its own role on %s', (kind) => 
         for (const service of both) expect(await service.init()).toEqual([]);
       },
     );
-
-  // On MySQL the grant covers the store's whole database.
-  if (kind === 'postgres')
-    test('shares the tables that it creates later with the first role', async () => {
-      await using shop = await Services.create(kind);
-      const first = await shop.add();
-      first.dropDefaults();
-      first.edit(NO_HISTORY, '');
-      await (await first.start()).stop();
-      const second = await shop.add();
-      await first.init();
-      await expectBothWork(shop, second, first);
-    });
 });
 
 describe('a second init on Postgres', () => {

@@ -51,7 +51,7 @@ test.each(['postgres', 'mysql'] as const)(
       folder.file(CONFIG),
       `import { definePipeline, env, fileOffsets, inbox, ${kind} } from 'strandline';
       ${POOLS[kind]}
-      export default definePipeline({ name: 'orders', defaults: '0.7', offsets: fileOffsets({ directory: 'offsets' }),
+      export default definePipeline({ name: 'orders', offsets: fileOffsets({ directory: 'offsets' }),
         source: ${kind}({ url: env('STRANDLINE_DATABASE_URL'), outbox: { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' } }),
         retry: { attempts: 1000 },
         handle: inbox(pool, (tx, { payload }) => tx.query("insert into payments (order_id, cents) values ('a', " + payload.cents + ')'), { create: false }) });`,

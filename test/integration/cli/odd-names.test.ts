@@ -51,7 +51,7 @@ describe.each(databaseKinds)('on %s', { timeout: 180_000 }, (kind) => {
     writeFileSync(
       folder.file(CONFIG),
       `import { deadLetters, definePipeline, fileOffsets, ${type} } from 'strandline';
-       export default definePipeline({ name: '${database}', defaults: '0.7', source: ${type}(${JSON.stringify(source)}),
+       export default definePipeline({ name: '${database}', source: ${type}(${JSON.stringify(source)}),
          offsets: fileOffsets({ directory: 'offsets' }), retry: { attempts: 1 },
          deadLetters: deadLetters(${JSON.stringify({ [type]: { url }, schema: store })}),
          handle: () => { throw new Error('no'); } });`,

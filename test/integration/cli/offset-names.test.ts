@@ -2,9 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { databaseOf } from '@strandline/core';
 import { startRedis } from '@strandline/servers';
-import { runSql, waitUntil } from '@strandline/test-kit';
+import { runSql, TestLog, waitUntil } from '@strandline/test-kit';
+import { mysql, postgres } from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { ScopeRecord } from '../../../packages/delivery/src/environment/scope-record.js';
+import { derivedScope } from '../../../packages/delivery/src/environment/scope.js';
 import { Deployment } from '../shared/deployment.js';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 
@@ -33,6 +37,17 @@ function folder(): string {
   return made;
 }
 
+/** Gives the pipelines a name without a random part, as their first start did under the `defaults: '0.6'` of earlier releases. */
+async function takeDerivedName({ url }: Deployment, pipelines: readonly string[]): Promise<void> {
+  const source = (url.startsWith('postgres') ? postgres : mysql)({ url, outbox: { preset: 'strandline' } });
+  const database = databaseOf(source) ?? expect.fail('The source has no database.');
+  const { signal } = new AbortController();
+  const scope = derivedScope(await database.identify({ pipeline: 'orders', signal, log: new TestLog() }));
+  const store = database.store('own');
+  for (const name of pipelines) await new ScopeRecord(store.idLists?.()).add(name, scope, scope);
+  await store.close();
+}
+
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400_000 }, (kind) => {
   let server: EnvironmentServer;
   beforeAll(async () => {
@@ -52,7 +67,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400
       ? runSql(server.url(name), 'drop schema strandline cascade')
       : server.run(`drop database strandline_${name}`);
 
-  test('processes that start together take one name, which both sets of defaults keep', async () => {
+  test('processes that start together take one name, which a restart keeps', async () => {
     const live = await created('together');
     await live.does('offsets show');
     const both = await Promise.all([live.run(), live.run()]);
@@ -60,42 +75,22 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400
     const names = await live.names();
     expect(names).toEqual([expect.stringMatching(RANDOM)]);
     await Promise.all(both.map((one) => live.stop(one)));
-    live.configure("defaults: '0.6'");
     await live.delivers(2);
     expect([await live.names(), live.handled]).toEqual([names, [1, 2]]);
   });
 
-  test('a config that has lost its defaults is warned of the keys that were parked under them', async () => {
-    const live = await created('parked');
-    live.configure("defaults: '0.7', retry: { attempts: 1 }, handle() { throw new Error('refused'); }");
-    const parking = await live.run();
-    await server.pay('parked', 1);
-    await parking.says('KEYS_PARKED');
-    await live.stop(parking);
-    const warning = `has run with defaults, under the offset ${(await live.names()).join()}`;
-
-    live.configure('');
-    expect((await live.ask('doctor')).stdout.replaceAll(/\s+/g, ' ')).toContain(warning);
-    // The start is refused first. Its message also offers these ways to go on.
-    const refusal = await live.refusal();
-    if (kind === 'postgres') live.configure('', ['orders'], /slot: '\w+'/.exec(refusal)?.[0]);
-    else await live.does(`${/`strandline (offsets set \w+)`/.exec(refusal)?.[1] ?? ''} --yes`);
-    expect((await live.run()).stderr).toContain(warning);
-  });
-
   test.each([
-    ['0.6', DERIVED],
-    ['0.7', RANDOM],
+    ['derived', DERIVED],
+    ['random', RANDOM],
   ])(
-    'a lost SQL store stops a pipeline that began with %s, and each remedy reaches its offset',
-    async (set, form) => {
-      const name = `lost${set.slice(-1)}`;
+    'a lost SQL store stops a pipeline with a %s name, and each remedy reaches its offset',
+    async (how, form) => {
+      const name = `lost${how}`;
       const live = await created(name);
-      live.configure(`defaults: '${set}'`);
+      if (how === 'derived') await takeDerivedName(live, ['orders']);
       await live.delivers(1);
       const names = await live.names();
       expect(names).toEqual([expect.stringMatching(form)]);
-      live.configure();
       await loseStore(name);
       expect((await live.ask(`setup --url ${server.url(name)}`)).code).toBe(1);
       await server.pay(name, 2);
@@ -106,7 +101,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400
       expect([await live.names(), live.handled]).toEqual([names, [1, 2, 3]]);
 
       await loseStore(name);
-      await (set === '0.6' ? live.destroy() : live.setup('--reset', '--yes'));
+      await (how === 'derived' ? live.destroy() : live.setup('--reset', '--yes'));
       expect(await live.names()).toEqual([]);
     },
   );
@@ -166,26 +161,27 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
   }
 
   /** Production has run, and is stopped. */
-  async function environments(options: string, pipelines?: string[]) {
+  async function environments(how = 'random', pipelines = ['orders']) {
     const [image, offsets] = [folder(), sharedRedis()];
     await using first = await environmentServer('postgres', image);
     await first.create('shop');
-    // The set-up is part of the image. Under '0.7', staging's pruner would rightly wait for the pipelines that staging does not run.
+    // The set-up is part of the image. Without an explicit start, staging's pruner would rightly wait for the pipelines that staging does not run.
     const baked = new Deployment('postgres', first, 'shop', offsets);
-    baked.configure(pipelines === undefined ? options : "defaults: '0.6'", pipelines);
+    baked.configure('', pipelines, pipelines.length > 1 ? "start: 'now'" : '');
     await baked.setup();
     await first[Symbol.asyncDispose]();
     const disk = copyOf(image);
     const live = new Deployment('postgres', await opened(disk), 'shop', offsets);
-    live.configure(options, pipelines);
+    live.configure('', pipelines);
+    if (how === 'derived') await takeDerivedName(live, pipelines);
     await live.delivers(1);
     return { live, disk, offsets, image };
   }
 
-  test.each(['0.6', '0.7'])(
-    'staging starts, prunes and is destroyed beside a production with %s',
-    async (set) => {
-      const { live, image, offsets } = await environments(`defaults: '${set}'`, ['orders', 'mail']);
+  test.each(['derived', 'random'])(
+    'staging starts, prunes and is destroyed beside a production with %s names',
+    async (how) => {
+      const { live, image, offsets } = await environments(how, ['orders', 'mail']);
       await live.does('bookmark create start --pipeline orders');
       const before = await live.offsets();
       const staging = new Deployment('postgres', await opened(image), 'shop', offsets);
@@ -194,7 +190,7 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
         url,
         "alter table outbox add created_at timestamptz not null default now() - interval '1 day'",
       );
-      staging.configure("defaults: '0.7', history: { payloads: true }, prune: { keep: 0, every: 100 }");
+      staging.configure('history: { payloads: true }, prune: { keep: 0, every: 100 }');
       await staging.setup();
       const owner = await staging.run();
       await staging.handles(11, owner);
@@ -212,7 +208,7 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
   );
 
   test('a lost SQL store is noticed after a restart at another address', async () => {
-    const { live, disk } = await environments("defaults: '0.7'");
+    const { live, disk } = await environments();
     await live.server[Symbol.asyncDispose]();
     live.server = await opened(disk);
     await runSql(live.server.url('shop'), 'drop schema strandline cascade');
@@ -221,7 +217,7 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
   });
 
   test("a reset gives a physical copy a name of its own, and keeps production's offset", async () => {
-    const { live, disk, offsets } = await environments("defaults: '0.7'");
+    const { live, disk, offsets } = await environments();
     await live.server[Symbol.asyncDispose]();
     const copy = new Deployment('postgres', await opened(copyOf(disk)), 'shop', offsets);
     const [before] = await live.offsets();

@@ -31,7 +31,6 @@ class Shop {
   constructor(
     public host: DatabaseHost,
     public database: string,
-    options = "defaults: '0.7'",
   ) {
     onTestFinished(() => this.#folder[Symbol.asyncDispose]());
     writeFileSync(
@@ -39,7 +38,7 @@ class Shop {
       `import { appendFileSync } from 'node:fs';
       import { definePipeline, env, mysql, postgres, redisOffsets } from 'strandline';
       const url = env('STRANDLINE_DATABASE_URL');
-      export default ['orders', 'mails'].map((name) => definePipeline({ name, ${options},
+      export default ['orders', 'mails'].map((name) => definePipeline({ name,
         source: ${host.kind === 'postgres' ? 'postgres({' : "mysql({ firstStart: 'now',"} url, outbox: ${JSON.stringify(OUTBOX)} }),
         offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${host.kind}-${database}' }),
         handle: ({ payload }) => appendFileSync('handled.txt', payload.cents + ' ') }));`,
@@ -184,12 +183,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)(
       await host.loseLog('lost');
       await shop.expectCause(LOST[kind], [REPAIR]);
       await shop.expectRepair();
-    });
-
-    test('about a lost log without a history', async () => {
-      const shop = await new Shop(host, 'plain', 'concurrency: 4').begin();
-      await host.loseLog('plain');
-      await shop.expectCause(LOST[kind], ['offsets reset --pipeline orders']);
     });
 
     test.runIf(isPostgres)('about an invalidated slot', async () => {

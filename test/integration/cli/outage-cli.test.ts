@@ -6,38 +6,29 @@ import { OUTBOX_COLUMNS } from '../shared/init-services.js';
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
 test.each([
-  ['Postgres', true, startPostgres, 'PG_UNREACHABLE'],
-  ['Postgres', false, startPostgres, 'PG_UNREACHABLE'],
-  ['MySQL', true, startMysql, 'MYSQL_UNREACHABLE'],
-  ['MySQL', false, startMysql, 'MYSQL_UNREACHABLE'],
+  ['Postgres', startPostgres, 'PG_UNREACHABLE'],
+  ['MySQL', startMysql, 'MYSQL_UNREACHABLE'],
 ])(
-  'with the config of init, an outage of %s is one problem in status, and needs no action; defaults: %s',
+  'with the config of init, an outage of %s is one problem in status, and needs no action',
   { timeout: 180_000 },
-  async (_, hasDefaults, start, code) => {
+  async (_, start, code) => {
     await using server = await start({ exclusive: true });
     const url = await server.createDatabase('shop');
     await runSql(url, `create table outbox ${OUTBOX_COLUMNS}`);
     await using shop = new InitFolder();
     const flags = ['--url', url, '--table', 'outbox', '--key', 'k', '--apply'];
     expect(await shop.runInit(...flags)).toMatchObject({ code: 0 });
-    if (!hasDefaults) shop.dropDefaults();
     const pipeline = await shop.start();
     await runSql(url, "insert into outbox values (1, 'a', '{}')");
     await shop.untilHandled(1);
 
     await server.kill();
-    // With defaults, only the database can say which owner is this environment's.
-    if (!hasDefaults)
-      await waitUntil('the owner has reported the source and the SQL store', async () => {
-        const { stdout } = await shop.command('status', '--json');
-        return stdout.includes('No action needed here') && /SQL_STORE_|DEAD_LETTERS_/.test(stdout);
-      });
     const status = await shop.command('status');
     expect(status.code).toBe(1);
     expect(status.stdout.match(/^ {2}! /gm), status.stdout).toHaveLength(1);
     expect(status.stdout).toContain('the SQL store cannot be used either');
-    expect(status.stdout).toContain(`${hasDefaults ? '!' : 'Cause:'} cannot query the source: ${code}`);
-    expect(status.stdout).toContain(hasDefaults ? 'reconnects by itself' : 'No action needed here');
+    expect(status.stdout).toContain(`! cannot query the source: ${code}`);
+    expect(status.stdout).toContain('reconnects by itself');
     expect(status.stdout).not.toContain('offset store');
 
     await server.start();

@@ -48,7 +48,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       writeFileSync(
         folder.file(CONFIG),
         `${client} import { definePipeline, env, fileOffsets, inbox, ${source} } from 'strandline';
-        export default definePipeline({ name: 'shop', defaults: '0.7', offsets: fileOffsets({ directory: 'offsets' }),
+        export default definePipeline({ name: 'shop', offsets: fileOffsets({ directory: 'offsets' }),
           source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: { preset: 'strandline' } }),
           handle: inbox(${pool}, () => console.log('applied')) });`,
       );

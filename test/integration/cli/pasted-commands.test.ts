@@ -47,7 +47,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 300_000 }, (ki
       folder.file('my config.mjs'),
       `import { appendFileSync, existsSync } from 'node:fs';
       import { definePipeline, env, ${kind}, PermanentError, redisOffsets } from 'strandline';
-      export default ['mails', 'orders'].map((name) => definePipeline({ name, defaults: '0.7',
+      export default ['mails', 'orders'].map((name) => definePipeline({ name,
         source: ${kind}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
         offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${name}' }),
         handle({ payload: { cents } }) {

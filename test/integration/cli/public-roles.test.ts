@@ -42,7 +42,7 @@ function configure(
     `import pg from 'pg';
      import { deadLetters, definePipeline, fileOffsets, inbox, postgres } from 'strandline';
      const url = '${server.url(name, name)}';
-     export default definePipeline({ name: '${name}', source: postgres({ url, ${outboxes} }), history: {},
+     export default definePipeline({ name: '${name}', source: postgres({ url, ${outboxes} }),
        offsets: fileOffsets({ directory: 'offsets' }), deadLetters: deadLetters({ postgres: { url } }),
        handle: inbox(new pg.Pool({ connectionString: '${server.url(name, 'app')}' }), () => console.log('applied')) });`,
   );

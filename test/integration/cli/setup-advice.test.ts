@@ -10,6 +10,7 @@ import {
   postgres,
   redisOffsets,
   setup,
+  StrandlineError,
   type OffsetStore,
 } from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -42,13 +43,15 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       for (const slot of await at.slots(name))
         await at.run(`select pg_drop_replication_slot('${String(slot)}')`).catch(() => undefined);
     });
-    const configure = (names: string[], options = "defaults: '0.6'", source = {}) => {
+    const configure = (names: string[], options = '', source = {}, hasStore = true) => {
       writeFileSync(
         folder.file(CONFIG),
         `import { appendFileSync } from 'node:fs';
-        import { definePipeline, deadLetters, env, ${kind}, PermanentError, redisOffsets } from 'strandline';
+        import { definePipeline, env, ${kind}, PermanentError, redisOffsets } from 'strandline';
+        import { WITHOUT_STORE } from '@strandline/core';
+        const marked = (source) => ${hasStore ? 'source' : '({ ...source, [WITHOUT_STORE]: true })'};
         export default ${JSON.stringify(names)}.map((name) => definePipeline({ name,
-          source: ${kind}({ url: env('STRANDLINE_DATABASE_URL'), ...${JSON.stringify({ outbox: OUTBOX, ...source })} }),
+          source: marked(${kind}({ url: env('STRANDLINE_DATABASE_URL'), ...${JSON.stringify({ outbox: OUTBOX, ...source })} })),
           offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${name.replace(/_.*/, '')}' }),
           handle({ payload: { cents } }) {
             if (cents < 0) throw new PermanentError('a negative amount');
@@ -128,7 +131,10 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     await next.delivers(3, { mail: [3] });
     await next.pay(4);
     next.configure(['mail', 'orders']);
-    expect(await next.ready()).toMatch(/orders will not start until[^\n]*\n$/);
+    expect(await next.setup()).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/orders will not start until[^\n]*\n$/) as string,
+    });
     expect((await next.ask('doctor')).code).toBe(1);
     const refusal = await next.refusal('--pipeline', 'orders');
     expect(refusal).toContain('PIPELINE_IDENTITY');
@@ -146,7 +152,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     await other.create('behind');
     await other.pay('behind', 1, 2);
     const next = deployment(other, 'behind');
-    next.configure(['mail', 'orders'], "defaults: '0.7'");
+    next.configure(['mail', 'orders']);
     const { code, stdout } = await next.setup();
     expect([code, stdout]).toEqual([
       1,
@@ -192,7 +198,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       reset: unknown;
     };
     expect(reset).toMatchObject([{ pipeline: 'mail', undelivered: 1, deadLetters: 2, canContinue: true }]);
-    shop.configure(['orders', 'mail'], "defaults: '0.6', onFailure: 'skip'");
+    shop.configure(['orders', 'mail'], "onFailure: 'skip'");
     await shop.delivers(4, { orders: [2, 3, 4], mail: [4] });
   });
 
@@ -206,7 +212,6 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       const define = (name: string) => {
         const pipeline = definePipeline({
           name,
-          defaults: '0.6',
           source: postgres({ url, outbox: OUTBOX }),
           offsets: redisOffsets({ url: redisUrl, keyPrefix: 'inbox' }),
           log: new TestLog(),
@@ -237,35 +242,13 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     },
   );
 
-  test('a config without the SQL store does not pass its parked events', async () => {
-    const shop = await created(server, 'former');
-    const former = () => {
-      shop.configure(['orders'], '', kind === 'mysql' ? { firstStart: 'now' } : {});
-    };
-    former();
-    await shop.delivers(1, { orders: [1] });
-    shop.configure(['orders']);
-    expect(await shop.ready()).not.toContain('first start');
-    const owner = await shop.run();
-    await shop.pay(-1);
-    await waitUntil('the key is parked', () => owner.stderr.includes('the key is parked'));
-    owner.child.kill('SIGTERM');
-    await waitUntil('it has stopped', () => owner.child.exitCode !== null);
-    former();
-    expect(await shop.refusal()).toContain('have events in its dead-letter table');
-    expect((await shop.ask('doctor')).stdout).toContain('have events in its dead-letter table');
-    expect((await shop.ask('status')).code).not.toBe(0);
-  });
-
   test.runIf(kind === 'postgres').each(['with', 'without'])(
-    'a restore with swapped names keeps the name and the waiting events, %s defaults',
+    'a restore with swapped names keeps the name and the waiting events, %s the option slot',
     async (how) => {
       const name = `swap${how}`;
       await server.create(name);
       const shop = deployment(server, name);
-      const store =
-        "deadLetters({ postgres: { url: env('STRANDLINE_DATABASE_URL') }, schema: 'strandline' })";
-      if (how === 'without') shop.configure(['orders'], `history: {}, deadLetters: ${store}`);
+      if (how === 'with') shop.configure(['orders'], '', { slot: 'strandline_orders' });
       await shop.ready();
       await shop.delivers(1, { orders: [1] });
       await shop.pay(2);
@@ -278,13 +261,13 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       expect(stdout + stderr).toContain('verify --repair');
       const [drop = ''] = /select pg_drop_replication_slot\('\w+'\)/.exec(stdout + stderr) ?? [];
       expect(drop).toContain(String((await server.slots(`${name}_old`))[0]));
-      if (how === 'with') {
+      if (how === 'without') {
         const { stdout: plan } = await shop.setup('--reset');
         expect(plan).toMatch(/orders: 1 undelivered event[^]*cannot continue[^]*verify --repair/);
       } else await runSql(server.url(name), drop);
       expect((await shop.ask('verify', '--repair', '--yes')).code).toBe(0);
       await shop.delivers(3, { orders: [2, 3] });
-      if (how === 'with') await runSql(server.url(name), drop);
+      if (how === 'without') await runSql(server.url(name), drop);
       await shop.pay(4);
       expect(await shop.ready()).not.toContain('pg_drop_replication_slot');
       await shop.delivers(5, { orders: [4, 5] });
@@ -298,7 +281,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
         await created(server, 'shared', ['orders'], 1),
         await created(server, 'shared_staging', ['orders'], 11),
       ];
-      live.configure(['orders'], '', { firstStart: 'now' });
+      // Without a SQL store, as up to 0.7.0, the offset has a plain name.
+      live.configure(['orders'], '', { firstStart: 'now' }, false);
       await live.delivers(2, { orders: [2] });
       // What a staging process of 0.5.0 wrote when it took over shared.outbox.
       await server.run(
@@ -320,9 +304,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       get(target, member) {
         const value: unknown = Reflect.get(target, member);
         if (member !== 'list') return typeof value === 'function' ? (value.bind(target) as unknown) : value;
-        return () => {
-          throw new Error('not implemented');
-        };
+        return () =>
+          Promise.reject(new StrandlineError('OFFSETS_UNAVAILABLE', 'SCAN is denied.', 'Allow it.'));
       },
     }) satisfies OffsetStore;
     const options = { url: server.url('unlisted'), outbox: OUTBOX, start: 'now' } as const;

@@ -19,12 +19,10 @@ async function verdicts(
   { project, admin, env }: Site,
   kind: 'postgres' | 'mysql',
   source: object,
-  hasDefaults = true,
 ): Promise<Record<string, boolean>> {
-  project.configure(kind, { orders: source }, hasDefaults ? undefined : '');
+  project.configure(kind, { orders: source });
   await using pipeline = definePipeline({
     name: 'orders',
-    ...(hasDefaults && { defaults: '0.7' }),
     source: { postgres, mysql }[kind]({ url: env.STRANDLINE_DATABASE_URL, outbox: OUTBOX, ...source }),
     offsets: fileOffsets({ directory: project.offsetsDirectory }),
     handle: () => undefined,
@@ -114,11 +112,7 @@ describe('on MySQL', { timeout: 120_000 }, () => {
     const { project, root, admin, role, env } = await site('metadata');
     const app = loginAs(root, `${role}_p`);
     await runSql(root, `create user ${role}_p identified by 'secret'`, `grant select on outbox to ${role}_p`);
-    project.configure(
-      'mysql',
-      { orders: {} },
-      `defaults: '0.7', handle: inbox(createPool('${app}'), () => {})`,
-    );
+    project.configure('mysql', { orders: {} }, `handle: inbox(createPool('${app}'), () => {})`);
     const { stdout } = await project.folder.ask(['setup', '--json', '--url', mayGrant ? admin : app], env);
     const { steps } = JSON.parse(stdout) as { steps: { text: string }[] };
     expect(steps.find(({ text }) => /^GRANT .*strandline_inbox/.test(text))).toMatchObject({
@@ -138,15 +132,15 @@ describe('on Postgres', { timeout: 120_000 }, () => {
   const SLOT = "select pg_create_logical_replication_slot('kept', 'pgoutput')";
   const POLICY = 'alter table outbox enable row level security';
 
+  // A start can do without the table until it has to repair a gap.
   test.each([
-    ['a publication with the default options', [SELECT], {}, true, true],
-    ['an unreadable table', [], {}, true, false],
-    ['an unreadable table', [], { start: 'snapshot' }, false, false],
-    ['an unreadable table', [], {}, false, true],
-    ['hidden rows', [SELECT, POLICY], {}, false, true],
-    ['no slot', [SELECT], { create: false }, true, false],
-    ['a slot', [SELECT, SLOT], { create: false, slot: 'kept' }, true, true],
-  ])('with %s, setup, doctor and the start agree (%#)', async (_, state, source, hasDefaults, works) => {
+    ['a publication with the default options', [SELECT], {}, all(true)],
+    ['an unreadable table', [], {}, { ...all(false), start: true }],
+    ['an unreadable table', [], { start: 'snapshot' }, all(false)],
+    ['hidden rows', [SELECT, POLICY], {}, { ...all(false), start: true }],
+    ['no slot', [SELECT], { create: false }, all(false)],
+    ['a slot', [SELECT, SLOT], { create: false, slot: 'kept' }, all(true)],
+  ])('with %s, setup, doctor and the start agree (%#)', async (_, state, source, expected) => {
     const name = uniqueName();
     const root = await server.createDatabase(name);
     onTestFinished(() => server.dropDatabase(name));
@@ -160,9 +154,6 @@ describe('on Postgres', { timeout: 120_000 }, () => {
     );
     const env = { STRANDLINE_DATABASE_URL: loginAs(root, name) };
     const site = { project: new SetupProject(), root, admin: loginAs(root, `${name}_a`), role: name, env };
-    const { start, ...others } = await verdicts(site, 'postgres', source, hasDefaults);
-    expect({ ...others, start: works }).toEqual(all(works));
-    // With a history, a start can do without the table until it has to repair a gap.
-    if (state.length > 0 || !hasDefaults) expect(start).toBe(works);
+    expect(await verdicts(site, 'postgres', source)).toEqual(expected);
   });
 });

@@ -48,16 +48,13 @@ describe('a limit that awaits a restart', { timeout: 120_000 }, () => {
     expect(await project.runInit('--url', url, '--apply')).toMatchObject({ code: 0, stdout: NOT_FINISHED });
   });
 
-  test.each([
-    ['0.6', 0],
-    ['0.7', 1],
-  ])("with defaults: '%s' and no checks, the exit code is %i", async (defaults, code) => {
+  test('also without the checks, the exit code is 1', async () => {
     const { url, project, setup } = await busy(LIMIT, 0);
-    project.configure('postgres', { orders: {} }, `defaults: '${defaults}'`);
+    project.configure('postgres', { orders: {} });
     await setup();
     // The role's password is unknown to these.
     const again = (...flags: string[]) => project.folder.ask(['setup', '--url', url, ...flags]);
-    expect(await again()).toMatchObject({ code, stdout: NOT_FINISHED });
+    expect(await again()).toMatchObject({ code: 1, stdout: NOT_FINISHED });
     expect(JSON.parse((await again('--json')).stdout)).toMatchObject({ complete: false });
   });
 

@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { WITHOUT_STORE } from '@strandline/core';
 import { startRedis } from '@strandline/servers';
 import { runSql, TestLog, waitUntil } from '@strandline/test-kit';
 import {
@@ -54,7 +55,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       };
       const options = {
         name: 'orders',
-        defaults: '0.6',
         source: sourceOf(url),
         offsets: offsets(),
         onGap: 'repair',
@@ -98,7 +98,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       },
       /** The options that `init` wrote in 0.5.0. */
       former: () => ({
-        defaults: undefined,
         source: sourceOf(
           url,
           isPostgres
@@ -177,7 +176,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       await shop.delivers([1, 2], change === 'adds' ? qualified() : {});
     });
 
-    test.each(['snapshot', 'setup'])(
+    test.each(['snapshot', 'reset'])(
       'stops if the set-up saw other tables, and continues after %s',
       async (remedy) => {
         const name = `other${remedy}`;
@@ -189,7 +188,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         };
         await shop.setUp(false, { source: sourceOf(shop.url, pattern) });
         await shop.pay(1);
-        expect(await shop.refusal()).toMatch(/would skip[^]*'snapshot'[^]*strandline setup/);
+        expect(await shop.refusal()).toMatch(/would skip[^]*'snapshot'[^]*strandline setup --reset/);
 
         if (remedy === 'snapshot') {
           const snapshot = () => ({
@@ -198,7 +197,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
           await shop.setUp(false, snapshot());
           await shop.delivers([1, 2], snapshot());
         } else {
-          expect((await shop.setUp()).notes.join()).toContain('will skip the existing rows');
+          expect((await shop.setUp(true)).notes.join()).toContain('will skip the existing rows');
           await shop.delivers([2]);
         }
       },
@@ -269,9 +268,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
     });
   });
 
-  describe('defaults', () => {
-    test('can be added and removed beside a standby, and another database adopts nothing', async () => {
+  describe('a config that spells out its defaults', () => {
+    test('keeps a plain name beside a standby, and another database adopts nothing', async () => {
       const shop = await created('older');
+      // Without a SQL store, as up to 0.7.0, the offset and the slot get plain names.
+      await shop.delivers([7], { source: { ...shop.former().source, [WITHOUT_STORE]: true }, onGap: 'stop' });
       let owner = shop.define(shop.former());
       await owner.start();
       await (await created('older_staging')).delivers([11]);
@@ -291,20 +292,16 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       expect(await server.slots('older')).toEqual(isPostgres ? ['strandline_orders'] : []);
     });
 
-    test('can be removed from a pipeline that began with them, and put back', async () => {
+    test('continues a pipeline that began without them, and the reverse', async () => {
       const shop = await created('born');
       await shop.delivers([1]);
       await shop.pay(2);
-      if (isPostgres) expect(await shop.refusal(shop.former())).toContain("slot: 'strandline_orders__born'");
-      await shop.delivers([2, 3], {
-        ...shop.former(),
-        ...(isPostgres && { source: sourceOf(shop.url, { slot: 'strandline_orders__born' }) }),
-      });
+      await shop.delivers([2, 3], shop.former());
       await shop.pay(4);
       await shop.delivers([4, 5]);
     });
 
-    test("do not leave behind a store that is among the application's tables", async () => {
+    test("may not leave out a store that is among the application's tables", async () => {
       await server.create('among');
       const [shop, url] = [environment('among'), server.url('among')];
       await shop.delivers([1], {
@@ -345,7 +342,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       folder.file(CONFIG),
       `import { appendFileSync } from 'node:fs';
       import { definePipeline, env, ${source}, redisOffsets } from 'strandline';
-      export default definePipeline({ name: 'orders', defaults: '0.6',
+      export default definePipeline({ name: 'orders',
         source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
         offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${name.replace(/_.*/, '')}' }),
         handle: (event) => appendFileSync('handled', String(event.payload.cents)) });`,

@@ -3,15 +3,7 @@ import { startRedis } from '@strandline/servers';
 import { runSql, TestLog, waitUntil } from '@strandline/test-kit';
 import { createConnection } from 'mysql2/promise';
 import pg from 'pg';
-import {
-  deadLetters,
-  definePipeline,
-  mysql,
-  postgres,
-  redisOffsets,
-  setup,
-  type OutboxEvent,
-} from 'strandline';
+import { definePipeline, mysql, postgres, redisOffsets, setup, type OutboxEvent } from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
@@ -53,7 +45,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     const define = ({ source, ...more }: Options = {}) => {
       const pipeline = definePipeline({
         name: 'orders',
-        defaults: '0.7',
         source: (isPostgres ? postgres : mysql)({ url, outbox: OUTBOX, ...source }),
         offsets: redisOffsets({ url: redisUrl, keyPrefix }),
         log,
@@ -64,7 +55,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       onTestFinished(() => pipeline.stop());
       return pipeline;
     };
-    const configure = (options = "defaults: '0.7'", redis = redisUrl, source = {}) => {
+    const configure = (options = '', redis = redisUrl, source = {}) => {
       writeFileSync(
         folder.file(CONFIG),
         `import { appendFileSync } from 'node:fs';
@@ -79,7 +70,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     const ask = (...args: string[]) =>
       folder.ask(args, { STRANDLINE_DATABASE_URL: url, DATABASE_URL: at.url(name) });
     return {
-      ...{ sql, log, define, configure, ask, url },
+      ...{ sql, log, define, configure, ask },
       pay: (...amounts: number[]) => at.pay(name, ...amounts),
       /** Writes events that are dated long ago. */
       seed: (...amounts: number[]) =>
@@ -178,7 +169,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
           outboxes: [{ ...OUTBOX, table: `${isPostgres ? 'public' : 'many'}.outbo*` }],
         },
       };
-      await shop.setUp({ ...several, defaults: '0.6' });
+      // With an explicit start, a set-up only grants.
+      await shop.setUp({ source: { ...several.source, [startOption]: 'now' } });
       for (const notes of await Promise.all([shop.setUp(several), shop.setUp(several)]))
         expect(notes).toContain('16385');
       await payB(1);
@@ -197,19 +189,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       await shop.pay(3);
       await shop.delivers([3, 4]);
       await shop.delivers([5], { name: 'mail', source: { [startOption]: 'now' } });
-    });
-
-    test("draws none under '0.6', whose start follows one that is there", async () => {
-      const shop = await environment('older');
-      await shop.pay(1);
-      expect(await shop.setUp({ name: 'mail', defaults: '0.6' })).toContain(
-        'including those written until then',
-      );
-      await shop.setUp();
-      await shop.pay(2);
-      await shop.setUp({ defaults: '0.6' });
-      await shop.delivers([2, 3], { defaults: '0.6' });
-      await shop.delivers([4], { name: 'mail', defaults: '0.6' });
     });
 
     test('says beforehand that rows get deleted, and that their order is unknown', async () => {
@@ -324,7 +303,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       return [live, await environment(name, other)] as const;
     }
 
-    test('a set-up records nothing and asks, and exits as its defaults have it', async () => {
+    test('a set-up records nothing and asks, and exits with 1', async () => {
       const [, next] = await twins('asks');
       await next.seed(1, 2, 3);
       const asked = await next.ask('setup');
@@ -333,10 +312,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
         expect.stringMatching(/Nothing was recorded[^]*orders will not start[^\n]*\n$/),
       ]);
       expect(await next.sql(`select 1 from ${listsOf('asks')}`)).toEqual([]);
-      next.configure("defaults: '0.6'");
-      const older = await next.ask('setup', '--json');
-      expect([older.code, JSON.parse(older.stdout)]).toMatchObject([0, { complete: true, canStart: false }]);
-      next.configure();
+      const json = await next.ask('setup', '--json');
+      expect([json.code, JSON.parse(json.stdout)]).toMatchObject([1, { complete: false, canStart: false }]);
       await next.follow(asked.stdout, 'setup --new-environment');
       await next.pay(4);
       await next.delivers([4, 5]);
@@ -350,9 +327,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       expect([code, stdout]).toEqual([1, expect.stringContaining('will skip the existing rows (2)')]);
       await next.pay(3);
       next.configure();
-      for (const defaults of ['0.6', '0.7'])
-        expect(await next.refusal({ defaults })).toContain('may have replaced');
-      await next.follow(await next.refusal(), 'setup --new-environment');
+      const refusal = await next.refusal();
+      expect(refusal).toContain('may have replaced');
+      await next.follow(refusal, 'setup --new-environment');
       await next.delivers([3, 4]);
     });
 
@@ -397,14 +374,12 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       expect((await next.ask('setup')).code).toBe(0);
     });
 
-    test("new rows are delivered, and old ones with a warning under '0.6'", async () => {
+    test('new rows are delivered', async () => {
       const [, next] = await twins('fresh');
       await next.setUp();
       await next.pay(1);
       expect((await next.ask('setup')).code).toBe(0);
-      await next.seed(2);
-      await next.delivers([1, 2, 3], { defaults: '0.6' });
-      expect(JSON.stringify(next.log)).toContain('is dated before');
+      await next.delivers([1, 2]);
     });
   });
 
@@ -467,7 +442,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
 
   test.runIf(isPostgres)('setup exits with 1 if the repair of a lost slot would be refused', async () => {
     const shop = await environment('lost');
-    shop.configure("defaults: '0.7', onGap: 'repair'");
+    shop.configure("onGap: 'repair'");
     await shop.setUp();
     await shop.delivers([1]);
     await shop.sql("select pg_drop_replication_slot('strandline_orders__lost')");
@@ -488,7 +463,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       isPostgres ? 'create table others (like outbox including all)' : 'create table others like outbox',
     );
     await shop.setUp(pruning);
-    await shop.setUp({ name: 'older', defaults: '0.6' });
+    await shop.setUp({ name: 'explicit', source: { [startOption]: 'now' } });
     await shop.setUp({ name: 'elsewhere', source: { outbox: { ...OUTBOX, table: 'others' } } });
     await shop.delivers([1], { history: pruning.history });
     const mail = { name: 'mail', history: pruning.history };
@@ -517,27 +492,5 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       async () => (await shop.sql('select id from outbox')).length === 0,
     );
     expect(got).toEqual(end === 'starts' ? ['2', 'mail 2'] : ['2']);
-  });
-
-  test('a pruner without a history waits for it too', async () => {
-    const shop = await environment('plain');
-    const schema = isPostgres ? 'strandline' : 'strandline_plain';
-    const prune = { keep: 0, every: 100 };
-    await shop.setUp({ name: 'pruner', defaults: '0.6', prune });
-    await shop.setUp({ name: 'mail' });
-    const store = deadLetters({ [sourceName]: { url: shop.url }, schema });
-    const pruner = shop.define({
-      name: 'pruner',
-      defaults: undefined,
-      deadLetters: store,
-      prune,
-      source: { start: 'now' },
-    });
-    await pruner.start();
-    await shop.pay(1);
-    await waitUntil('mail holds it back', () =>
-      (pruner.status().prune?.heldBack ?? []).some(({ who }) => who === 'pipeline mail'),
-    );
-    expect(await shop.sql('select id from outbox')).toHaveLength(1);
   });
 });

@@ -161,13 +161,13 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
       expect(noSource).toMatchObject({
         code: 1,
         log: null,
-        owner: { pid: first.child.pid },
-        unasked: [{ place: 'source' }],
+        owner: null,
       });
+      expect(noSource.unasked).toContainEqual(expect.objectContaining({ place: 'source' }));
       writeFileSync(folder.file('no-redis.ts'), config(outbox, redis, { redis: await nowhere(redis.url) }));
       const noRedis = await tells('-c', 'no-redis.ts');
       expect(noRedis).toMatchObject({
-        ...{ code: 1, owner: null, offset: null },
+        ...{ code: 1, owner: { pid: first.child.pid }, offset: null },
         unasked: [{ place: 'offsets', code: 'OFFSETS_UNAVAILABLE' }],
       });
       expect(noRedis.log?.head).toEqual(expect.any(String));

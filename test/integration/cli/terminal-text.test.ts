@@ -33,8 +33,8 @@ test("users' text stays text in results, errors and logs", { timeout: 240_000 },
       `import { definePipeline, env, fileOffsets, PermanentError, postgres } from 'strandline';
       const text = env('TEXT');
       const outbox = { table: '"outbox' + text + '"', id: 'id', key: ${key}, type: 'type', payload: 'payload' };
-      export default definePipeline({ name: 'shop', defaults: '0.7', offsets: fileOffsets({ directory: 'offsets' }),
-        source: postgres({ url: env('DATABASE_URL'), outbox }), onFailure: 'park',
+      export default definePipeline({ name: 'shop', offsets: fileOffsets({ directory: 'offsets' }),
+        source: postgres({ url: env('DATABASE_URL'), outbox }),
         handle() { throw new PermanentError(text); } });`,
     );
   };

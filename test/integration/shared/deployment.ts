@@ -35,11 +35,7 @@ export class Deployment {
     return this.server.url(this.database, 'strandline');
   }
 
-  configure(
-    options = "defaults: '0.7'",
-    pipelines: readonly string[] = ['orders'],
-    sourceOptions = '',
-  ): void {
+  configure(options = '', pipelines: readonly string[] = ['orders'], sourceOptions = ''): void {
     const source = this.#kind === 'postgres' ? 'postgres' : 'mysql';
     writeFileSync(
       this.#folder.file(CONFIG),

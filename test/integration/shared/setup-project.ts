@@ -30,7 +30,7 @@ export class SetupProject extends InitFolder {
   }
 
   /** Writes a config with a pipeline for each entry. `options` is source text, and may replace the handler. */
-  configure(kind: string, sources: Readonly<Record<string, object>>, options = "defaults: '0.7'"): void {
+  configure(kind: string, sources: Readonly<Record<string, object>>, options = ''): void {
     const pipelines = Object.entries(sources).map(
       ([name, source]) => `definePipeline({ name: '${name}',
         source: ${kind}({ url: env('STRANDLINE_DATABASE_URL'), ...${JSON.stringify({ outbox: OUTBOX, ...source })} }),
