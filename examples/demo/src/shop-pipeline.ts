@@ -22,7 +22,6 @@ import { HANDLER_TIMEOUT, HandlerFaults } from './handler-faults.js';
 import type { KafkaRole, WorkerSettings } from './worker-messages.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'order_id', type: 'type', payload: 'payload' };
-const CONCURRENCY = 32;
 /** A relay only waits for the brokers, and concurrent records are sent in one batch. */
 const RELAY_CONCURRENCY = 1_000;
 
@@ -49,8 +48,6 @@ function withRepair(settings: WorkerSettings, shop: PostgresShop): Pipeline {
     name,
     source: sourceOf(settings),
     offsets: offsetsOf(settings),
-    deadLetters: deadLettersOf(settings),
-    history: {},
     onGap: 'repair',
     handle: inbox(shop.pool, (transaction, { key, id }, { attempt }) =>
       shop.recordHandled({ key, id, run, attempt, alone: true, via: null }, transaction),
@@ -72,6 +69,8 @@ function fromTopic(settings: WorkerSettings, kafkaRole: KafkaRole, shop: ShopDat
   const { brokers, topic, session } = kafkaRole;
   const pipeline: Pipeline = definePipeline({
     source: kafka({ brokers, topic, sessionTimeout: session }),
+    // A topic has no database for the SQL store.
+    deadLetters: deadLettersOf(settings),
     ...handling(settings, {
       shop,
       provenanceOf: (event) => provenanceOf(event, pipeline.status(), settings.name),
@@ -88,19 +87,17 @@ function handling(
   return {
     name: settings.pipeline,
     offsets: offsetsOf(settings),
-    deadLetters: deadLettersOf(settings),
-    concurrency: CONCURRENCY,
     ...(faults === null
       ? {}
-      : { handlerTimeout: HANDLER_TIMEOUT, retry: { attempts: 100, maxDelay: 30_000 } }),
+      : { handlerTimeout: HANDLER_TIMEOUT, retry: { attempts: 100 } }),
     handle: shopHandler({ ...options, faults }),
   };
 }
 
 function sourceOf({ database, url }: WorkerSettings): Source {
-  if (database !== 'postgres') return mysql({ url, outbox: OUTBOX, start: 'now' });
+  if (database !== 'postgres') return mysql({ url, outbox: OUTBOX });
   // Keep an hour of the log for replays.
-  return postgres({ url, outbox: OUTBOX, start: 'now', retention: { age: 3_600_000 } });
+  return postgres({ url, outbox: OUTBOX, retention: { age: 3_600_000 } });
 }
 
 function deadLettersOf({ database, url }: WorkerSettings): DeadLetterStore {
