@@ -19,8 +19,6 @@ export interface CrewOptions {
   readonly seats: number;
   /** What the next life in this seat is told. */
   readonly options: (seat: number, run: number) => PipelineProcessOptions;
-  /** A process has ended because the offset got lost: an operator's turn, before it is started again. */
-  readonly offsetLost: () => Promise<void>;
 }
 
 /** Processes of one pipeline, each in its seat, and who starts them again when they end. */
@@ -105,7 +103,6 @@ export class Crew implements AsyncDisposable {
     if (!life.isMeantToEnd) this.#judgeEnd(life, 'ended by itself');
     if (this.#isClosing) return;
     await sleep(RESTART_AFTER);
-    if (life.process.error?.code === 'MYSQL_OFFSET_MISSING') await this.#options.offsetLost();
     this.#launch(life.seat);
   }
 

@@ -20,7 +20,6 @@ export interface Figures {
   readonly strays: number;
   readonly repeats: number;
   readonly released: number;
-  readonly offsetsPutBack: number;
   /** Ends of processes that were a documented consequence of a fault. */
   readonly excusedEnds: Readonly<Record<string, number>>;
   /** Looks at the saved offset. */
@@ -64,8 +63,7 @@ export function figuresOf({
     overlaps: judgement.overlaps.length,
     strays: judgement.strays.length,
     repeats: judgement.repeats.length,
-    released: operator.counts.released,
-    offsetsPutBack: operator.counts.putBack,
+    released: operator.released,
     excusedEnds: Object.fromEntries(crew.excused),
     looks: watch.looks,
     longestStandstill: longestGap(done.filter((at) => at <= loadEnded)),

@@ -1,28 +1,24 @@
-import { waitUntil } from '@strandline/test-kit';
 import { deadLetterDesk, type DeadLetterStoreClient } from 'strandline';
 import type { Crew } from './crew.js';
 import type { ChaosDatabase } from './databases/chaos-database.js';
 import { BROKEN } from './load/broken.js';
 import { PIPELINE } from './names.js';
-import type { RedisPlace } from './offsets/redis-place.js';
-import type { OffsetsWatch } from './offsets/offsets-watch.js';
 import type { Timeline } from './timeline.js';
 
-/** Who does what the pipeline's errors ask for: mends, releases parked keys, puts a lost offset back. */
+/** Who does what the pipeline's errors ask for: mends, and releases parked keys. */
 export class Operator {
   readonly #timeline: Timeline;
   readonly #desk: DeadLetterStoreClient | null;
   #hasMended = false;
   #released = 0;
-  #putBack = 0;
 
   constructor(database: ChaosDatabase, letters: boolean, timeline: Timeline) {
     this.#timeline = timeline;
-    this.#desk = letters ? deadLetterDesk(database.lettersAt(database.url)) : null;
+    this.#desk = letters ? deadLetterDesk(database.store) : null;
   }
 
-  get counts(): { readonly released: number; readonly putBack: number } {
-    return { released: this.#released, putBack: this.#putBack };
+  get released(): number {
+    return this.#released;
   }
 
   /** Payloads of the events that fail for good now. */
@@ -53,22 +49,6 @@ export class Operator {
   /** Letters that are there yet. */
   async waiting(): Promise<number> {
     return (await this.#desk?.counts(PIPELINE))?.waiting ?? 0;
-  }
-
-  /** The offset got lost, and the source can't go on without: back to what was exported last. */
-  async putOffsetBack(redis: RedisPlace | null, watch: OffsetsWatch): Promise<void> {
-    if (redis === null) return;
-    const isDone = await waitUntil('the offset is put back', async () => {
-      try {
-        return { putBack: await redis.putBack() };
-      } catch {
-        return null; // Redis is away
-      }
-    });
-    watch.forgive();
-    if (!isDone.putBack) return;
-    this.#putBack += 1;
-    this.#timeline.note('the offset is put back, as it was exported last');
   }
 
   async close(): Promise<void> {

@@ -9,7 +9,7 @@ export interface Setup {
   readonly offsets: 'redis' | 'file';
   /** Processes of the pipeline: one works, the others stand by. */
   readonly seats: number;
-  /** Whether there is a dead-letter table, and events that end there. */
+  /** Whether some events fail permanently, and become dead letters. */
   readonly letters: boolean;
   readonly behaviour: HandlerBehaviour;
 }

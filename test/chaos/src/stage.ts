@@ -78,14 +78,13 @@ export class Stage implements World, AsyncDisposable {
     this.history = new FileHistory(historyFile(parts));
     this.operator = new Operator(database, setup.letters, timeline);
     this.watch = new OffsetsWatch(place, database.outbox, timeline, () =>
-      setup.letters ? this.crew.lives.flatMap(({ cuts }) => cuts) : [],
+      this.crew.lives.flatMap(({ cuts }) => cuts),
     );
     this.crew = new Crew({
       history: this.history,
       timeline,
       seats: setup.seats,
       options: (seat, life) => optionsOf(parts, seat, life + FOUNDERS, this.operator.broken),
-      offsetLost: () => this.operator.putOffsetBack(this.redis, this.watch),
     });
   }
 
@@ -123,14 +122,11 @@ export class Stage implements World, AsyncDisposable {
 /** Lives before those of the crew. */
 const FOUNDERS = 1;
 
-/**
- * The first start, with which a pipeline gets its offset. What says where that is (`start`) is taken out of its options
- * afterwards, as README.md asks.
- */
+/** The first start, with which a pipeline gets its offset. */
 async function found(parts: Parts): Promise<void> {
   await using founder = new PipelineProcess({
     ...optionsOf(parts, 0, FOUNDERS, []),
-    source: parts.database.outbox.sourceChoice(PATIENCE),
+    source: withoutStart(parts.database.outbox.sourceChoice(PATIENCE)),
   });
   await founder.started;
   await waitUntil('the pipeline has its first offset', () => parts.place.look());
@@ -153,7 +149,6 @@ function optionsOf(
     offsets: place.choice(network),
     tuning: { retry: { initialDelay: 20, maxDelay: 300 }, parking: { poll: 200 } },
     behaviour: { ...setup.behaviour, broken },
-    ...(setup.letters ? { letters: database.lettersAt(url) } : {}),
     history: historyFile(parts),
     run,
     terms: true,

@@ -20,8 +20,8 @@ export interface ChaosDatabase extends AsyncDisposable {
   rotate(): Promise<void>;
   /** Throws away what of the log nobody needs who stands at this position. Tells what went. */
   purge(position: string): Promise<string>;
-  /** The dead-letter table beside the outbox, by this connection string. */
-  lettersAt(url: string): DeadLettersOptions;
+  /** The SQL store that a pipeline on the outbox gets by default. */
+  readonly store: DeadLettersOptions;
   /** Ids of the rows that have one of these payloads. */
   idsWith(payloads: readonly string[]): Promise<string[]>;
 }

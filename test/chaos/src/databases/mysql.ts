@@ -71,8 +71,8 @@ export class MysqlChaos implements ChaosDatabase {
     return before.filter((name) => !after.includes(name)).join(', ') || 'nothing';
   }
 
-  lettersAt(url: string): DeadLettersOptions {
-    return { mysql: { url } };
+  get store(): DeadLettersOptions {
+    return { mysql: { url: this.url }, schema: `strandline_${this.outbox.db.name}` };
   }
 
   async idsWith(payloads: readonly string[]): Promise<string[]> {

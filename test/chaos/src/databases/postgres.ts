@@ -68,8 +68,8 @@ export class PostgresChaos implements ChaosDatabase {
     return 'what no slot holds';
   }
 
-  lettersAt(url: string): DeadLettersOptions {
-    return { postgres: { url } };
+  get store(): DeadLettersOptions {
+    return { postgres: { url: this.url }, schema: 'strandline' };
   }
 
   async idsWith(payloads: readonly string[]): Promise<string[]> {

@@ -5,7 +5,7 @@ export const redisEmptied: Fault = {
   name: 'redis-emptied',
   victim: 'redis',
   weight: 5,
-  excuses: ['MYSQL_OFFSET_MISSING'],
+  excuses: [],
   applies: ({ offsets }) => offsets === 'redis',
   async strike({ redis, crew, watch }, random, say) {
     const withoutOwner = random.chance(0.4);

@@ -6,7 +6,7 @@ export const redisRestart: Fault = {
   name: 'redis-restart',
   victim: 'redis',
   weight: 8,
-  excuses: [...OFFSETS_AWAY, 'MYSQL_OFFSET_MISSING'],
+  excuses: OFFSETS_AWAY,
   applies: ({ offsets }) => offsets === 'redis',
   async strike({ redis, watch }, random, say) {
     const losesAll = random.chance(0.3);

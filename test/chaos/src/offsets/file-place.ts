@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { OffsetsChoice } from '@strandline/test-kit';
+import { savedOffset, type OffsetsChoice } from '@strandline/test-kit';
 import { fileOffsets } from 'strandline';
 import { PIPELINE } from '../names.js';
 import type { OffsetsPlace, SavedOffset } from './offsets-place.js';
@@ -23,7 +23,7 @@ export class FilePlace implements OffsetsPlace {
   }
 
   look(): Promise<SavedOffset | null> {
-    return fileOffsets({ directory: this.#directory }).load(PIPELINE);
+    return savedOffset(fileOffsets({ directory: this.#directory }), PIPELINE);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -49,7 +49,7 @@ export class OffsetsWatch {
     return this.#wentBack;
   }
 
-  /** Somebody has thrown the offset away, or put an older one in its place: there is nothing to compare with. */
+  /** Somebody has thrown the offset away: there is nothing to compare with. */
   forgive(): void {
     this.#excuses += 1;
     this.#latest = null;

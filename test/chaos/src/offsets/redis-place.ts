@@ -8,14 +8,11 @@ import type { SeatNetwork } from '../seat-network.js';
 import type { OffsetsPlace, SavedOffset } from './offsets-place.js';
 
 const PREFIX = 'chaos';
-const KEY = `${PREFIX}:{${PIPELINE}}:offset`;
 
 /** A Redis of the run's own. What it has acknowledged is on its disk: who loses it is who empties it. */
 export class RedisPlace implements OffsetsPlace {
   readonly #server: RedisServer;
   readonly #client: Redis;
-  /** The offset as it was when it was looked at last. */
-  #exported: Buffer | null = null;
 
   static async start(): Promise<RedisPlace> {
     return new RedisPlace(await startRedis({ exclusive: true, args: ['--appendfsync', 'always'] }));
@@ -45,30 +42,11 @@ export class RedisPlace implements OffsetsPlace {
     return { kind: 'redis', url: this.url, keyPrefix: PREFIX, commandTimeout: 1_000 };
   }
 
-  /** The watermark that is saved for another pipeline; null when there is none. */
-  lookAt(pipeline: string): Promise<string | null> {
-    return this.#client.hget(`${PREFIX}:{${pipeline}}:offset`, 'watermark');
-  }
-
-  async look(): Promise<SavedOffset | null> {
-    const answers = await this.#client.multi().hmget(KEY, 'watermark', 'epoch').dumpBuffer(KEY).exec();
-    const [[, fields] = [], [, dump] = []] = answers ?? [];
-    const [watermark, epoch] = (fields ?? []) as (string | null)[];
-    if (typeof watermark !== 'string') return null;
-    this.#exported = dump as Buffer;
-    return { watermark, epoch: Number(epoch) };
-  }
-
-  /** What an operator does about an offset that got lost; false when there is one. */
-  async putBack(): Promise<boolean> {
-    if (this.#exported === null) throw new Error('The offset was lost before anybody had exported it.');
-    try {
-      await this.#client.restore(KEY, 0, this.#exported);
-      return true;
-    } catch (error) {
-      if (String(error).includes('BUSYKEY')) return false;
-      throw error;
-    }
+  async look(pipeline: string = PIPELINE): Promise<SavedOffset | null> {
+    const [key] = await this.#client.keys(`${PREFIX}:{${pipeline}/*}:offset`);
+    if (key === undefined) return null;
+    const [watermark, epoch] = await this.#client.hmget(key, 'watermark', 'epoch');
+    return typeof watermark === 'string' ? { watermark, epoch: Number(epoch) } : null;
   }
 
   async empty(): Promise<void> {

@@ -81,13 +81,11 @@ export class KafkaStage implements KafkaWorld, AsyncDisposable {
     this.behaviour = parts.plan.behaviour;
     this.history = new FileHistory(path.join(directory, 'history.jsonl'));
     this.#relayed = new FileHistory(path.join(directory, 'relayed.jsonl'));
-    const offsetLost = (): Promise<void> => Promise.resolve();
     this.relays = new Crew({
       history: this.#relayed,
       timeline,
       seats: RELAYS,
       options: (_seat, life) => relayOptions(parts, life + FOUNDERS),
-      offsetLost,
     });
     this.consumers = new Crew({
       history: this.history,
@@ -95,7 +93,6 @@ export class KafkaStage implements KafkaWorld, AsyncDisposable {
       seats: CONSUMERS,
       // So that the lives of all processes have numbers of their own.
       options: (_seat, life) => consumerOptions(parts, life + FIRST_CONSUMER),
-      offsetLost,
     });
   }
 
@@ -139,7 +136,7 @@ const FIRST_CONSUMER = 1_000;
 async function found(parts: Parts): Promise<void> {
   await using founder = new PipelineProcess(relayOptions(parts, FOUNDERS));
   await founder.started;
-  await waitUntil('the relay has its first offset', () => parts.redis.lookAt(RELAY));
+  await waitUntil('the relay has its first offset', () => parts.redis.look(RELAY));
   const exit = await founder.stop();
   if (exit.code !== 0) throw new Error(`The first start failed: ${JSON.stringify(exit)}\n${founder.log}`);
 }
@@ -163,7 +160,7 @@ function relayOptions(
 }
 
 function consumerOptions(
-  { plan, cluster, redis, topic, directory }: Parts,
+  { plan, database, cluster, redis, topic, directory }: Parts,
   run: number,
 ): PipelineProcessOptions {
   const brokers = [...cluster.brokers];
@@ -182,6 +179,7 @@ function consumerOptions(
     },
     offsets: redis.directChoice(),
     tuning: { retry: { initialDelay: 20, maxDelay: 300 } },
+    letters: database.store,
     behaviour: plan.behaviour,
     history: path.join(directory, 'history.jsonl'),
     run,
