@@ -39,14 +39,6 @@ export class PartsStore implements OffsetStore {
     return ofParts(this.#store.bookmarks);
   }
 
-  get instances(): OffsetStore['instances'] {
-    return ofParts(this.#store.instances);
-  }
-
-  get controls(): OffsetStore['controls'] {
-    return ofParts(this.#store.controls);
-  }
-
   async load(pipeline: string): Promise<Offset | null> {
     return this.#back(await this.#store.load(PartsStore.nameOf(pipeline)));
   }

@@ -1,9 +1,9 @@
 import { databaseKinds, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
-import { controlCases } from '../../packages/conformance/src/offset-store/controls.js';
-import { instanceCases } from '../../packages/conformance/src/offset-store/instances.js';
-import { casesOf } from '../../packages/conformance/src/offset-store/suite.js';
+import { controlCases } from './control-cases.js';
 import { describeSuite } from './describe-suite.js';
+import { instanceCases } from './instance-cases.js';
+import { casesOf } from './state-suite.js';
 
 const source = postgres({
   url: 'postgres://unused/unused',
@@ -29,7 +29,6 @@ for (const kind of databaseKinds) {
     await open().deadLetters?.migrate({ apply: true });
     return {
       open: () => open().offsets,
-      lose: () => Promise.reject(new Error('These suites lose nothing.')),
       async [Symbol.asyncDispose]() {
         await Promise.all(pipelines.map((pipeline) => pipeline.stop()));
         await db[Symbol.asyncDispose]();
@@ -38,3 +37,12 @@ for (const kind of databaseKinds) {
   };
   describeSuite(`the state tables on ${kind}`, casesOf(setUp, [controlCases, instanceCases]));
 }
+
+const inMemory = () => {
+  const storage = new Map();
+  return Promise.resolve({
+    open: () => memoryOffsets({ storage }),
+    [Symbol.asyncDispose]: () => Promise.resolve(),
+  });
+};
+describeSuite('the state in memoryOffsets', casesOf(inMemory, [controlCases, instanceCases]));

@@ -4,7 +4,6 @@ import type {
   DeadLetter,
   EventRecord,
   HistoryEntry,
-  InstanceReport,
   Offset,
   OffsetStore,
   RememberedId,
@@ -50,7 +49,6 @@ export interface PipelineRecords {
   readonly replaced: ReplacedOffset | null;
   readonly bookmarks: readonly Bookmark[];
   readonly controls: Controls;
-  readonly instances: readonly InstanceReport[];
 }
 
 /** Raw contents by Redis key (without its prefix) or file path, and what the release read from them. */
@@ -309,7 +307,6 @@ export async function readRecords(store: OffsetStore, pipeline: string): Promise
     offset: await store.load(pipeline),
     replaced: await store.replaced(pipeline),
     bookmarks: await store.bookmarks.list(pipeline),
-    controls: await store.controls.load(pipeline),
-    instances: await store.instances.list(pipeline),
+    controls: (await store.controls?.load(pipeline)) ?? { revision: 0, paused: null, held: [] },
   };
 }

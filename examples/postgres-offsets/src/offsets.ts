@@ -1,13 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
-  NO_CONTROLS,
   type Bookmark,
   type BookmarkStore,
   type CommitResult,
-  type Controls,
-  type ControlStore,
-  type InstanceStore,
-  type InstanceReport,
   type Offset,
   type OffsetStore,
   type ReplacedOffset,
@@ -28,8 +23,6 @@ interface OffsetDocument {
 interface Kinds {
   offset: OffsetDocument;
   bookmarks: readonly Bookmark[];
-  instances: readonly { readonly report: InstanceReport; readonly expiresAt: number }[];
-  controls: Controls;
 }
 
 /** A failover of the database can lose claims, so a replacement skips the epochs that their owners may hold. */
@@ -86,8 +79,6 @@ export function postgresOffsets(url: string): OffsetStore {
       ),
     remove: (pipeline) => documents.remove(pipeline),
     bookmarks: bookmarksIn(documents),
-    instances: instancesIn(documents),
-    controls: controlsIn(documents),
     close: () => documents.close(),
   };
 }
@@ -108,39 +99,6 @@ function bookmarksIn(documents: Documents<Kinds>): BookmarkStore {
       documents.update('bookmarks', pipeline, (all = []) => {
         const rest = all.filter((one) => one.name !== name);
         return [rest, rest.length < all.length];
-      }),
-  };
-}
-
-function instancesIn(documents: Documents<Kinds>): InstanceStore {
-  const current = (all: Kinds['instances'] = [], except?: string): Kinds['instances'] =>
-    all.filter(({ report, expiresAt }) => expiresAt > Date.now() && report.id !== except);
-  return {
-    report: (pipeline, report, ttl) =>
-      documents.update('instances', pipeline, (all) => [
-        [...current(all, report.id), { report, expiresAt: Date.now() + ttl }],
-        undefined,
-      ]),
-    leave: (pipeline, id) => documents.update('instances', pipeline, (all) => [current(all, id), undefined]),
-    list: async (pipeline) =>
-      current(await documents.read('instances', pipeline)).map(({ report }) => report),
-  };
-}
-
-function controlsIn(documents: Documents<Kinds>): ControlStore {
-  const load = async (pipeline: string): Promise<Controls> =>
-    (await documents.read('controls', pipeline)) ?? NO_CONTROLS;
-  return {
-    load,
-    async newer(pipeline, revision) {
-      const controls = await load(pipeline);
-      return controls.revision === revision ? null : controls;
-    },
-    change: (pipeline, read, { paused, held }) =>
-      documents.update('controls', pipeline, (stored = NO_CONTROLS) => {
-        if (!isDeepStrictEqual(stored, read)) return [undefined, null];
-        const changed = { revision: stored.revision + 1, paused, held };
-        return [changed, changed];
       }),
   };
 }

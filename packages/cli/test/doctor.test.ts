@@ -1,4 +1,4 @@
-import type { Finding, OffsetStore, Source } from '@strandline/core';
+import type { Finding, PipelineOffsets, Source } from '@strandline/core';
 import { Ansis } from 'ansis';
 import { describe, expect, test } from 'vitest';
 import { examine } from '../src/inspect/examine.js';
@@ -25,7 +25,7 @@ const unreachable = Object.assign(new Error('It is unreachable. Start it.'), {
   remedy: 'Start it.',
 });
 
-function pipeline(offsets: Partial<OffsetStore>, source: Partial<Source>): ScriptedPipeline {
+function pipeline(offsets: Partial<PipelineOffsets>, source: Partial<Source>): ScriptedPipeline {
   const empty = { list: () => Promise.resolve([]) };
   return new ScriptedPipeline('orders', {
     offsets: {
@@ -33,7 +33,7 @@ function pipeline(offsets: Partial<OffsetStore>, source: Partial<Source>): Scrip
       instances: empty,
       bookmarks: empty,
       ...offsets,
-    } as OffsetStore,
+    } as PipelineOffsets,
     source: { inspect: () => Promise.reject(unreachable), ...source } as Source,
   });
 }

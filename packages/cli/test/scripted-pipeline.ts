@@ -1,4 +1,4 @@
-import type { Finding, OffsetStore, Source } from '@strandline/core';
+import type { Finding, PipelineOffsets, Source } from '@strandline/core';
 import type { Pipeline, PipelineStatus } from '@strandline/pipeline';
 
 /** A fake pipeline that records its calls. The test controls when it starts and ends. */
@@ -7,7 +7,7 @@ export class ScriptedPipeline implements Pipeline {
   readonly calls: string[] = [];
   readonly deadLetters = null;
   readonly source!: Source;
-  readonly offsets!: OffsetStore;
+  readonly offsets!: PipelineOffsets;
   readonly offset!: Pipeline['offset'];
   readonly bookmarks!: Pipeline['bookmarks'];
   readonly control!: Pipeline['control'];

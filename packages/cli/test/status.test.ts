@@ -9,7 +9,7 @@ import {
   type InstanceReport,
   type LogState,
   type Offset,
-  type OffsetStore,
+  type PipelineOffsets,
   type Source,
 } from '@strandline/core';
 import type { InstanceDetails } from '@strandline/pipeline';
@@ -120,7 +120,7 @@ async function reported(world: World = {}): Promise<StatusReport> {
       bookmarks: { list: () => Promise.resolve([]) },
       replaced: () => Promise.resolve({ replacedAt: world.replacedAt }),
       controls: { load: async () => (await load(), world.controls ?? NO_CONTROLS) },
-    } as unknown as OffsetStore,
+    } as unknown as PipelineOffsets,
     source: { inspect: world.log ?? (() => Promise.resolve(log)) } as unknown as Source,
   });
   return reportOf(await collectState(pipeline));

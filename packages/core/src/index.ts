@@ -6,9 +6,12 @@ export {
   NO_CONTROLS,
   type Controls,
   type ControlStore,
+  type FormerControls,
   type HeldKey,
   type Order,
 } from './ports/offsets/controls.js';
+export { MemoryState } from './ports/offsets/memory-state.js';
+export type { PipelineOffsets } from './ports/offsets/offset.js';
 export { recognizeAcrossCopies } from './errors/across-copies.js';
 export { CALL_RECORD, callRecordOf, type CallRecord } from './handler/call-record.js';
 export type { CrossKeyBatches } from './scheduler/batches/cross-key-batches.js';

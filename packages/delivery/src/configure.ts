@@ -12,6 +12,7 @@ import { warnIfStub } from './config/stub-handler.js';
 import { UserCode } from './config/user-code.js';
 import { inEnvironment } from './environment/environment.js';
 import { AggregateLog } from './partitions/aggregate-log.js';
+import { routeState } from './state/route-state.js';
 import { completeHistory, completeSource, completeStore } from './support/complete-ports.js';
 import { ThreadPool } from './threads/pool.js';
 import { CallOrigin } from './support/call-origin.js';
@@ -57,11 +58,15 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     deadLetters,
   };
   const ports = inEnvironment(parsed.name, parts, options.deadLetters === undefined);
-  return Object.freeze({
+  const complete = {
     ...parsed,
     ...ports,
     source: completeSource(ports.source),
     deadLetters: ports.deadLetters && completeStore(ports.deadLetters),
+  };
+  return Object.freeze({
+    ...complete,
+    ...routeState(complete),
     partitioned: isPartitioned(source) ? source : undefined,
     threads: pool,
     dispatchSlice: 10,

@@ -108,8 +108,9 @@ export { Background, type BackgroundWork } from './session/background.js';
 export type { Intervention, InterventionOptions } from './session/interventions.js';
 export { Session } from './session/session.js';
 export { loadAnyOffset } from './state/any-offset.js';
-export { changeControls, editControls } from './state/change-controls.js';
-export { keyDigest, LEFT_OUT } from './state/redact.js';
+export { editControls } from './state/change-controls.js';
+export { loadFormer, removeFormer } from './state/former-controls.js';
+export { keyDigest } from './telemetry/logger.js';
 export {
   byReplay,
   ENDED_REPLAY,
@@ -122,7 +123,6 @@ export {
   type ReplayHold,
   type ReplayHoldView,
 } from './state/replay-holds.js';
-export { StateRouter } from './state/state-router.js';
 export { mergeDetails } from './status/aggregate.js';
 export { errorText } from './status/error-text.js';
 export type { GroupsStatus, GroupStatus } from './status/group-status.js';

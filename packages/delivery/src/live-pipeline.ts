@@ -1,4 +1,4 @@
-import { warning, type HandlerParts, type Logger, type OffsetStore, type Source } from '@strandline/core';
+import { warning, type HandlerParts, type Logger, type PipelineOffsets, type Source } from '@strandline/core';
 import type { OperationsContext } from './commands/context.js';
 import { ControlOperations, type ControlClient } from './commands/controls.js';
 import { DeadLetterOperations } from './commands/dead-letters.js';
@@ -11,7 +11,7 @@ import type { PipelineConfig } from './config/config.js';
 import { IdentityGuard } from './identity/guard.js';
 import { releaseFinally } from './checkpoint/final-release.js';
 import { closeHandlers } from './engine/handlers.js';
-import { StateRouter } from './state/state-router.js';
+import { OffsetsWatch } from './state/offsets-watch.js';
 import { Lifecycle } from './runners/lifecycle.js';
 import { LogRunner } from './runners/log-runner.js';
 import { LoginWatch } from './runners/login-watch.js';
@@ -41,11 +41,9 @@ const STOP_THE_FIRST =
 
 /** What a subclass builds on. */
 export interface LiveParts {
-  /** With the offset store that keeps the pause and holds in the SQL store. */
   readonly config: PipelineConfig;
   readonly context: OperationsContext;
   readonly runner: Runner;
-  readonly state: StateRouter;
   readonly handled: HandledEvents;
   /** The id under which this process reports. */
   readonly instance: string;
@@ -65,7 +63,7 @@ export class LivePipeline {
   readonly #transactions: TransactionWatch;
   readonly #lifecycle: Lifecycle;
   readonly #runner: Runner;
-  readonly #state: StateRouter;
+  readonly #offsetsWatch: OffsetsWatch;
   readonly #keys: KeyOperations;
   readonly #retryAll: RetryAll;
   readonly #reporter: InstanceReporter;
@@ -74,13 +72,11 @@ export class LivePipeline {
   readonly #monitor = new TrendMonitor();
   #reconnectsSeen = 0;
 
-  constructor(configured: PipelineConfig, recovery: Recovery = NO_RECOVERY) {
-    const { name, source, partitioned, deadLetters, parking } = configured;
-    this.#transactions = new TransactionWatch(configured.log ?? defaultLogger());
-    const log = pipelineLogger(this.#transactions, configured.logKeys, name);
-    configured.mistakes.log = log;
-    const state = new StateRouter(configured, log);
-    const config = { ...configured, offsets: state.offsets };
+  constructor(config: PipelineConfig, recovery: Recovery = NO_RECOVERY) {
+    const { name, source, partitioned, deadLetters, parking } = config;
+    this.#transactions = new TransactionWatch(config.log ?? defaultLogger());
+    const log = pipelineLogger(this.#transactions, config.logKeys, name);
+    config.mistakes.log = log;
     const lifecycle = new Lifecycle({ name, log, changed: this.#stateChanged, close: () => this.close() });
     const happenings = new Happenings();
     const onReplayHold = (): void => {
@@ -92,14 +88,8 @@ export class LivePipeline {
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
-    const { sqlControls, sqlInstances } = state;
-    const context = {
-      ...parts,
-      identity: identityCheck(parts, guard),
-      sqlControls,
-      sqlInstances,
-    };
-    this.#state = state;
+    const context = { ...parts, identity: identityCheck(parts, guard) };
+    this.#offsetsWatch = new OffsetsWatch(config, log);
     this.#config = config;
     this.#recovery = recovery;
     this.#context = context;
@@ -115,13 +105,13 @@ export class LivePipeline {
     this.#logins = new LoginWatch(config, log);
     this.#reporter = new InstanceReporter({
       register: offsets.instances,
-      meanwhile: state.sqlInstances,
       pipeline: name,
       log,
       snapshot: this.#report,
       tick: () => {
         this.#monitor.sample(this.status(), performance.now());
         this.#logins.sample();
+        void this.#offsetsWatch.sample(runner.sessions().length > 0);
       },
     });
   }
@@ -135,7 +125,7 @@ export class LivePipeline {
     return this.#config.source.given;
   }
 
-  get offsets(): OffsetStore {
+  get offsets(): PipelineOffsets {
     return this.#runner.offsets;
   }
 
@@ -160,7 +150,6 @@ export class LivePipeline {
       this.#config.origin.capture();
       startedPipelines().add(this.#context);
       if (!(await this.#mayStart())) return;
-      this.#state.start();
       this.#reporter.start();
       this.starting();
       await this.#runner.run();
@@ -193,7 +182,10 @@ export class LivePipeline {
   }
 
   status(): PipelineStatus {
-    return { ...this.#runner.status(), offsetsReached: this.#reporter.reachesStore };
+    const offsetsReached = this.#config.sqlControls
+      ? this.#offsetsWatch.isReached
+      : this.#reporter.reachesStore;
+    return { ...this.#runner.status(), offsetsReached };
   }
 
   details(): InstanceDetails {
@@ -207,7 +199,7 @@ export class LivePipeline {
       ...(waitsFor && { waitsFor }),
       mistakes: this.#config.mistakes.list(),
       trends: this.#monitor.trends(performance.now()),
-      ...(this.#state.isSqlStoreUnwritable && { sqlStoreUnwritable: true }),
+      ...(this.#config.sqlControls && this.#reporter.isFailing && { sqlStoreUnwritable: true }),
       ...(storeHazard && { storeHazard }),
       ...(loginRefused && { loginRefused }),
     };
@@ -246,8 +238,8 @@ export class LivePipeline {
   }
 
   protected parts(): LiveParts {
-    const [config, context, runner, state] = [this.#config, this.#context, this.#runner, this.#state];
-    return { config, context, runner, state, handled: this.#handled, instance: this.#reporter.id };
+    const [config, context, runner] = [this.#config, this.#context, this.#runner];
+    return { config, context, runner, handled: this.#handled, instance: this.#reporter.id };
   }
 
   protected starting(): void {

@@ -8,7 +8,6 @@ export {
   isOtherLog,
   isSameKey,
   KeyExplainer,
-  LEFT_OUT,
   listen,
   mergeDetails,
   NO_DETAILS,

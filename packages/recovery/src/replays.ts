@@ -203,7 +203,7 @@ export class Replays {
       log,
       tally: new Tally(),
       signal: this.#closing.signal,
-      holdOf: await this.#holdsFor(request, isRecovery, log),
+      holdOf: this.#holdsFor(request, isRecovery, log),
       isDeployment: (): boolean => this.#isStarted && this.#isClosing(),
     };
     const opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
@@ -224,14 +224,13 @@ export class Replays {
    * holds the live pipeline's keys. A rebuild through a named handler keeps no live event waiting, but takes holds too,
    * so that a key has only one such rebuild at a time.
    */
-  async #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): Promise<UnitsRequest['holdOf']> {
+  #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): UnitsRequest['holdOf'] {
     const { isLive, dryRun, handlerName } = request;
     if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request.mode)))) return null;
     const live = isLive ? this.#live : apartFrom(this.#live);
     const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
-    const namesKeys = isLive || (await live.mayStoreKeys());
     const options = { live, request, automatic: !isRecovery, timeout, log };
-    return (keys, signal) => new LiveHold({ ...options, keys: namesKeys ? keys : [undefined], signal });
+    return (keys, signal) => new LiveHold({ ...options, keys, signal });
   }
 
   #isClosing(): boolean {

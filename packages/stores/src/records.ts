@@ -31,17 +31,6 @@ export const controlsSchema = z.object({
   held: z.array(z.object({ key: z.string(), ...command })),
 });
 
-export const instanceSchema = z.object({
-  id: z.string(),
-  host: z.string(),
-  pid: z.int(),
-  state: z.string(),
-  epoch: z.int().nullable(),
-  startedAt: z.string(),
-  reportedAt: z.string(),
-  details: z.unknown(),
-});
-
 /** Drops the epoch, revision and time of an offset. */
 export function changeOf({ identity, watermark, completed }: OffsetChange): OffsetChange {
   return { identity, watermark, completed };

@@ -1,3 +1,4 @@
+import type { FormerControls } from 'strandline/adapter';
 import { inspect } from 'node:util';
 import type { Offset, OffsetSeed } from '@strandline/core';
 import { redisOffsets, type RedisOffsetsOptions } from '@strandline/stores/redis';
@@ -44,15 +45,15 @@ describe('a Redis that refuses', () => {
       const place = { position: '0/1000:0', identity: {}, committedAt: null, createdAt };
       expect(await store.bookmarks.create('shop', { name: 'a', ...place })).toBe('created');
       expect(await store.bookmarks.delete('shop', 'a')).toBe(true);
-      const about = { host: 'h', pid: 1, state: 'running', epoch: 1, details: null };
-      const report = { id: 'a', ...about, startedAt: createdAt, reportedAt: createdAt };
-      await store.instances.report('shop', report, 60_000);
-      expect(await store.instances.list('shop')).toEqual([report]);
-      await store.instances.leave('shop', 'a');
+      const controls = { format: '1', revision: '1', controls: '{"paused":null,"held":[]}' };
+      await redis.client.hset(`${redis.key('o')}:{shop}:controls`, controls);
+      const former = store.controls as FormerControls;
+      await former.remove('shop', await former.load('shop'));
+      expect(await redis.keys()).toHaveLength(1);
       expect(await store.list()).toHaveLength(1);
       expect(await store.replace('shop', await store.load('shop'), null)).toBe('replaced');
       await store.bookmarks.create('shop', { name: 'b', ...place });
-      await store.instances.report('shop', report, 60_000);
+      await redis.client.hset(`${redis.key('o')}:{shop}:controls`, controls);
       await store.remove?.('shop');
       expect(await redis.keys()).toEqual([]);
     } finally {

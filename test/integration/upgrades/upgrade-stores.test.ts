@@ -1,3 +1,4 @@
+import type { FormerControls } from 'strandline/adapter';
 import { partOf, type OffsetStore } from '@strandline/core';
 import { testRedis } from '@strandline/test-kit';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -78,7 +79,9 @@ describe.each(releases())('release %s', (release) => {
         Object.values(records).filter(({ offset }) => offset !== null).length,
       );
       for (const [name, expected] of Object.entries(records)) {
-        expect(await readRecords(store, name)).toMatchObject(expected);
+        // A release's records also have its status reports, which are of no use once its processes have ended.
+        const { offset, replaced, bookmarks, controls } = expected;
+        expect(await readRecords(store, name)).toMatchObject({ offset, replaced, bookmarks, controls });
         const claimed = await store.claim(name, SEED);
         const { watermark, completed, epoch } = expected.offset ?? { ...SEED, completed: [], epoch: 2 };
         expect(claimed).toMatchObject({ watermark, completed, epoch: epoch + 1 });
@@ -99,6 +102,7 @@ describe.each(releases())('release %s', (release) => {
       const { store } = restored;
       const before = await restored.dump();
       const { offset, controls, bookmarks } = records['postgres'] ?? expect.fail('no records');
+      const former = store.controls as FormerControls;
       for (const use of [
         () => store.load('postgres'),
         () => store.load('reset'),
@@ -109,13 +113,10 @@ describe.each(releases())('release %s', (release) => {
         () => store.replaced('set'),
         () => store.bookmarks.list('postgres'),
         () => store.bookmarks.delete('postgres', bookmarks[0]?.name ?? expect.fail('no bookmark')),
-        () => store.controls.load('postgres'),
-        () => store.controls.change('postgres', controls, { paused: null, held: [] }),
+        () => former.load('postgres'),
+        () => former.remove('postgres', controls),
       ])
         await expect(use()).rejects.toMatchObject(newer('format "?99'));
-      const [instance = expect.fail('no instance')] = records['postgres']?.instances ?? [];
-      await store.instances.report('postgres', { ...instance, id: 'older' }, 60_000);
-      await store.instances.leave('postgres', 'older');
       expect(await restored.dump()).toEqual(before);
     });
   });

@@ -1,4 +1,4 @@
-import type { OffsetStore } from '@strandline/core';
+import type { OffsetStore, PipelineOffsets } from '@strandline/core';
 import { startRedis } from '@strandline/servers';
 import { Redis } from 'ioredis';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -96,11 +96,13 @@ async function fill(
     createdAt: AT,
   });
   const command = { by: 'operator', at: AT, note: 'maintenance' };
-  await store.controls.change('postgres', await store.controls.load('postgres'), {
+  // Only releases up to 0.7.0 keep these in the offset store.
+  const state = store.instances && (store as PipelineOffsets);
+  await state?.controls.change('postgres', await state.controls.load('postgres'), {
     paused: command,
     held: [{ key: 'ключ', ...command }],
   });
-  await store.instances.report(
+  await state?.instances.report(
     'postgres',
     {
       id: 'i1',

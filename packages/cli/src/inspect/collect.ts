@@ -1,5 +1,4 @@
 import {
-  NO_CONTROLS,
   type Bookmark,
   type Controls,
   type DeadLetterCounts,
@@ -7,7 +6,6 @@ import {
   type InstanceReport,
   type LogState,
   type Offset,
-  type OffsetStore,
   type StrandlineError,
   type WaitingKey,
 } from '@strandline/core';
@@ -64,7 +62,7 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
       query(() => offsets.load(name), OFFSETS_TIMEOUT),
       query(() => offsets.instances.list(name), OFFSETS_TIMEOUT),
       query(() => offsets.bookmarks.list(name), OFFSETS_TIMEOUT),
-      query(() => controlsOf(offsets, name), OFFSETS_TIMEOUT),
+      query(() => offsets.controls.load(name), OFFSETS_TIMEOUT),
       query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
       deadLetters === null ? null : query(() => deadLetters.counts()),
       query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),
@@ -120,10 +118,4 @@ export async function startRefusalOf(pipeline: Pipeline, hasFailed = false): Pro
   const ask = async (signal: AbortSignal): Promise<StrandlineError | null | undefined> =>
     internalsOf(pipeline)?.startRefusal?.(signal, hasFailed);
   return valueOf(await query(ask, START_TIMEOUT)) ?? null;
-}
-
-/** An offset store of an older release has no controls. */
-export async function controlsOf(offsets: OffsetStore, name: string): Promise<Controls> {
-  const { controls } = offsets as Partial<OffsetStore>;
-  return controls === undefined ? NO_CONTROLS : controls.load(name);
 }

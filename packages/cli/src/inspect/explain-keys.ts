@@ -1,6 +1,5 @@
 import { commandsFor, detailsOf, KeyExplainer, sortInstances, type Pipeline } from '@strandline/pipeline';
 import { waitText } from '../output/key-wait.js';
-import { controlsOf } from './collect.js';
 import { query, valueOf } from './query.js';
 
 /** Milliseconds. The answers only add to a command's result, which must not wait long for a store that it does not need. */
@@ -20,7 +19,7 @@ export function explainKeys(pipeline: Pipeline): ExplainKeys {
     if (keys.length === 0) return '';
     const [reports, controls, stored] = await Promise.all([
       read(() => offsets.instances.list(name)),
-      read(() => controlsOf(offsets, name)),
+      read(() => offsets.controls.load(name)),
       read(async () => (await deadLetters?.waitingKeys?.(keys)) ?? null),
     ]);
     const instances = sortInstances(reports ?? [], null);

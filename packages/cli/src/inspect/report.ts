@@ -133,7 +133,11 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     details,
     standbyRefused: instances.standbys.find((one) => one.details?.loginRefused)?.details?.loginRefused,
     stores: {
-      ...storeFactsOf(rest, log?.isOwned === true, failuresOf(instances.others, snapshot)),
+      ...storeFactsOf(
+        { ...rest, hasReports: 'value' in snapshot.instances },
+        log?.isOwned === true,
+        failuresOf(instances.others, snapshot),
+      ),
       otherServer: snapshot.otherServer,
       refusal: snapshot.refusal,
     },
@@ -181,10 +185,15 @@ function failedQueries({
   log,
   letters,
 }: PipelineSnapshot): FailedQuery[] {
+  // The reports and the controls are in the SQL store, but a read of the controls may ask the offset store too.
+  const state = [instances, controls];
+  const ofOffsets = state.filter(
+    (one) => letters === null || ('error' in one && one.error.code?.startsWith('OFFSETS_')),
+  );
   const components: readonly (readonly [FailedQuery['place'], readonly (QueryResult<unknown> | null)[]])[] = [
-    ['offsets', [offset, instances, bookmarks, controls]],
+    ['offsets', [offset, bookmarks, ...ofOffsets]],
     ['source', [log]],
-    ['deadLetters', [letters]],
+    ['deadLetters', [letters, ...state.filter((one) => !ofOffsets.includes(one))]],
   ];
   return components.flatMap(([place, checks]) => {
     const [error] = checks.flatMap((result) => (result !== null && 'error' in result ? [result.error] : []));

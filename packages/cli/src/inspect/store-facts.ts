@@ -14,6 +14,8 @@ interface ReportFacts extends Instances {
   /** Null when there is none. */
   readonly offset: unknown;
   readonly unasked: readonly FailedQuery[];
+  /** Whether the processes' reports could be read. */
+  readonly hasReports: boolean;
   readonly log: { readonly head: string; readonly retainedBytes?: number | null } | null;
 }
 
@@ -30,13 +32,13 @@ export function storeFactsOf(
   const { owner, owners, standbys, others, offset, unasked, pausedBy, heldKeys, replayHolds, parkedKeys } =
     report;
   const retained = report.log?.retainedBytes ?? null;
-  const hasNoOwner = owner === null && !unasked.some(({ place }) => place === 'offsets');
+  const hasNoOwner = owner === null && report.hasReports && !unasked.some(({ place }) => place === 'offsets');
   const idle = offset === null ? 'no offset' : 'stopped';
   const isRepairing = [...standbys, ...others].some(({ details }) => details?.repairing === true);
   const unlocked = standbys.length > 0 ? 'standbys only' : idle;
   const waiting = isOwned ? 'not reporting' : unlocked;
   return {
-    errors: errorsOf(unasked),
+    errors: report.hasReports ? errorsOf(unasked) : withUnknownState(errorsOf(unasked)),
     pausedBy: pausedBy && orderText(pausedBy),
     heldKeys: heldKeys?.count ?? null,
     replayHolds: replayHolds ?? [],
@@ -71,13 +73,23 @@ function errorsOf(unasked: readonly FailedQuery[]): StoreFacts['errors'] {
   return [{ ...found, error }];
 }
 
+/** Without the reports, only the processes themselves can tell whether events are being delivered. */
+function withUnknownState(errors: StoreFacts['errors']): StoreFacts['errors'] {
+  const cause = errors.find(({ place }) => place === 'deadLetters') ?? errors[0];
+  const unknown =
+    "Whether the pipeline is running or paused cannot be known from here: ask each process's /healthz.";
+  return errors.map((one) =>
+    one === cause ? { ...one, error: `${one.error.replace(/\.$/, '')}. ${unknown}` } : one,
+  );
+}
+
 function errorOf({ code, message, ...rest }: FailedQuery): StoreFacts['errors'][number] {
   if (code === null) return { ...rest, error: message };
   const problem = message.replace(rest.remedy ?? '', '').trim();
   return { causeCode: code, ...rest, error: `${code}: ${problem}` };
 }
 
-/** The pause and the reports are read through the offset store, but are kept in the SQL store. */
+/** The offset's name is kept in the SQL store, so an outage of that store also fails the query for the offset. */
 function repeats({ place, code }: FailedQuery, all: readonly FailedQuery[]): boolean {
   const isOfSqlStore = place === 'offsets' && code?.startsWith('LETTERS_') === true;
   return isOfSqlStore && all.some((other) => other.place === 'deadLetters');

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { NO_CONTROLS, StrandlineError, type Bookmark, type InstanceReport } from '@strandline/core';
+import { StrandlineError, type Bookmark } from '@strandline/core';
 import { assertExplained } from '../assertions.js';
 import { next, seed, type Each } from './fixtures.js';
 
@@ -9,17 +9,6 @@ const bookmark: Bookmark = {
   identity: {},
   committedAt: null,
   createdAt: '2026-01-02T03:04:05.678Z',
-};
-
-const report: InstanceReport = {
-  id: 'one',
-  host: 'shop-1',
-  pid: 4_711,
-  state: 'running',
-  epoch: 1,
-  details: null,
-  startedAt: '2026-01-02T03:04:05.678Z',
-  reportedAt: '2026-01-02T03:04:05.678Z',
 };
 
 export function errorCases(each: Each): void {
@@ -56,23 +45,18 @@ export function errorCases(each: Each): void {
   each('other corrupt records are reported and do not affect the offset', async (backend, store) => {
     const { corruptOtherRecords } = backend;
     if (corruptOtherRecords === undefined) return;
-    const { bookmarks, instances, controls } = store;
+    const { bookmarks } = store;
     for (const [n, text] of ['', 'x', '[1, 2]', 'null', '{"format": 2}', '{"format": 1}'].entries()) {
       const name = `shop-${String(n)}`;
       const claimed = await store.claim(name, seed);
       await store.replace(name, claimed, claimed);
       const held = await store.claim(name, seed);
       await bookmarks.create(name, bookmark);
-      await instances.report(name, report, 600_000);
-      await controls.change(name, NO_CONTROLS, { paused: null, held: [] });
       await corruptOtherRecords(name, text);
       for (const attempt of [
         () => store.replaced(name),
         () => bookmarks.list(name),
         () => bookmarks.get(name, bookmark.name),
-        () => instances.list(name),
-        () => controls.load(name),
-        () => controls.newer(name, 0),
       ])
         await assertCorrupt(attempt(), text);
       assert.equal(await bookmarks.create(name, bookmark), 'exists');
@@ -82,9 +66,6 @@ export function errorCases(each: Each): void {
         assert.equal(await bookmarks.delete(name, bookmark.name), true);
         assert.equal(await bookmarks.create(name, bookmark), 'created');
       }
-      // The next report replaces the corrupt one.
-      await instances.report(name, { ...report, id: 'another' }, 600_000);
-      assert.deepEqual(await instances.list(name), [{ ...report, id: 'another' }]);
       assert.equal(await store.commit(name, next(held, {})), 'saved');
     }
   });
@@ -105,8 +86,6 @@ export function errorCases(each: Each): void {
         other.replaced('shop'),
         other.bookmarks.list('shop'),
         other.bookmarks.create('shop', bookmark),
-        other.instances.list('shop'),
-        other.instances.report('shop', report, 1_000),
       ];
       await Promise.all(late.map((call) => assert.rejects(call, { code: 'OFFSETS_CLOSED' })));
       assert.equal(await store.commit('shop', next(claimed, {})), 'saved');

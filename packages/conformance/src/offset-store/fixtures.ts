@@ -10,7 +10,7 @@ export interface OffsetStoreBackend extends AsyncDisposable {
   readonly takesOnly?: 'positions';
   /** Ways to corrupt a pipeline's stored offset, by name. The store must report each as `OFFSETS_CORRUPT`. */
   readonly corruptions?: Readonly<Record<string, (pipeline: string) => Promise<void>>>;
-  /** Overwrites a pipeline's bookmark `a`, instance report `one`, controls and replaced offset with this text. */
+  /** Overwrites a pipeline's bookmark `a` and replaced offset with this text. */
   readonly corruptOtherRecords?: (pipeline: string, text: string) => Promise<void>;
 }
 

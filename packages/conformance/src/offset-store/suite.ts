@@ -3,32 +3,15 @@ import { bookmarkCases } from './bookmarks.js';
 import { claimCases } from './claims.js';
 import { commitCases } from './commits.js';
 import { contentCases } from './contents.js';
-import { controlCases } from './controls.js';
 import { errorCases } from './errors.js';
 import type { Each, OffsetStoreBackend } from './fixtures.js';
-import { instanceCases } from './instances.js';
 import { listCases } from './list.js';
 import { replaceCases } from './replace.js';
 
+const GROUPS = [claimCases, commitCases, contentCases, replaceCases, listCases, bookmarkCases, errorCases];
+
 /** The cases that every `OffsetStore` must pass. Each calls `setUp` once, and disposes of the backend. */
 export function offsetStoreSuite(setUp: () => Promise<OffsetStoreBackend>): ConformanceCase[] {
-  return casesOf(setUp, [
-    claimCases,
-    commitCases,
-    contentCases,
-    replaceCases,
-    listCases,
-    bookmarkCases,
-    instanceCases,
-    controlCases,
-    errorCases,
-  ]);
-}
-
-export function casesOf(
-  setUp: () => Promise<OffsetStoreBackend>,
-  groups: readonly ((each: Each) => void)[],
-): ConformanceCase[] {
   const cases: ConformanceCase[] = [];
   const each: Each = (name, test) => {
     const run = async (): Promise<void> => {
@@ -38,6 +21,6 @@ export function casesOf(
     };
     cases.push({ name, run });
   };
-  for (const group of groups) group(each);
+  for (const group of GROUPS) group(each);
   return cases;
 }

@@ -1,7 +1,6 @@
 import type { Controls, ControlStore, HeldKey, Logger, Offset, Order } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { changeControls } from '../state/change-controls.js';
-import { withEntries } from '../state/control-merge.js';
+import { changeControls, withEntries } from '../state/change-controls.js';
 import { replayHoldOf } from '../state/replay-holds.js';
 import { recordsOf, type ControlsVersion } from '../support/progress.js';
 

@@ -1,11 +1,9 @@
-import type { Logger, OffsetStore } from '@strandline/core';
+import type { Logger, PipelineOffsets } from '@strandline/core';
 import type { Intent } from '../identity/facts.js';
 import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
 import type { SessionView } from '../session/view.js';
-import type { SqlControls } from '../state/sql-controls.js';
-import type { MirroredInstances } from '../state/sql-instances.js';
 import type { CompleteSource } from '../support/complete-ports.js';
 import { PipelineError } from '../support/errors.js';
 import type { Happenings } from '../telemetry/happenings.js';
@@ -13,14 +11,11 @@ import type { Happenings } from '../telemetry/happenings.js';
 export interface OperationsContext {
   readonly name: string;
   readonly source: CompleteSource;
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   readonly signal: AbortSignal;
   readonly log: Logger;
   /** Throws `PIPELINE_IDENTITY` if the offset belongs to another source. Every command that changes something calls it. */
   readonly identity: IdentityCheck;
-  /** Null without a SQL store. */
-  readonly sqlControls: Pick<SqlControls, 'sync' | 'pauseInOffsetStore'> | null;
-  readonly sqlInstances: MirroredInstances | null;
   readonly happenings: Happenings;
   readonly lifecycle: Pick<Lifecycle, 'state'>;
   readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };

@@ -1,9 +1,9 @@
-import { StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
+import { advise, StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
 import { editControls, type Edit } from '../state/change-controls.js';
 import { entryKey, NAMED_HANDLERS, replayHolds } from '../state/replay-holds.js';
+import { problemOf } from '../support/errors.js';
 import { isSameKey } from '../support/short-key.js';
-import { errorWarning } from '../support/warnings.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, commandOf, withHeld, withoutHeld, type CommandOptions } from './control-limits.js';
 
@@ -19,7 +19,7 @@ export interface CommandResult {
 }
 
 /**
- * Operator commands. Holds and the pause are kept in the SQL store, or in the offset store without one. They
+ * Operator commands. Holds and the pause are kept in the SQL store, and fail while it is down. They
  * work from any process that has the pipeline's definition, survive restarts, and are loaded by a new owner
  * before it calls a handler. `retry`, `park` and `skip` act on pending events, and work only in the owner. A
  * running handler is never interrupted.
@@ -79,19 +79,19 @@ export class ControlOperations implements ControlClient {
 
   async pause(options: CommandOptions = {}): Promise<CommandResult & { readonly paused: Order }> {
     const command = commandOf(options);
-    const { name, identity, sqlControls, log } = this.#context;
-    await identity.check('stop');
     try {
+      await this.#context.identity.check('stop');
       return await this.#pause(command);
     } catch (error) {
-      if (sqlControls === null || !(error instanceof StrandlineError) || error.code !== 'LETTERS_UNAVAILABLE')
+      // The SQL store is usually in the source's database, whose outage may show first.
+      if (!(error instanceof StrandlineError) || !/^LETTERS_|^(PG|MYSQL)_UNREACHABLE$/.test(error.code))
         throw error;
-      const before = await sqlControls.pauseInOffsetStore(name, command);
-      log.warn(
-        errorWarning(error),
-        'Cannot reach the SQL store; the pause is in the offset store, without name and note.',
+      throw new StrandlineError(
+        error.code,
+        `Cannot save the pause, so the pipeline ${this.#context.name} may keep delivering. ${problemOf(error)}`,
+        advise`To stop delivery now, stop all of the pipeline's processes, standbys too. ${error}`,
+        { transient: error.transient, cause: error },
       );
-      return { paused: before ?? command, changed: before === null, here: false };
     }
   }
 
@@ -161,7 +161,7 @@ export class ControlOperations implements ControlClient {
   }
 
   async #change(edit: Edit): Promise<CommandResult> {
-    const { name, offsets, runner, sqlControls } = this.#context;
+    const { name, offsets, runner } = this.#context;
     const sessions = runner.sessions();
     const outcome = { changed: false };
     await editControls(offsets.controls, name, sessions, (read) => {
@@ -169,8 +169,6 @@ export class ControlOperations implements ControlClient {
       outcome.changed = by !== null;
       return by;
     });
-    // An earlier attempt may have reached the SQL store, but not the copy that older processes read.
-    if (!outcome.changed) await sqlControls?.sync(name);
     // A session that has begun meanwhile may have read the controls before this change.
     const current = runner.sessions();
     return { ...outcome, here: current.length > 0 && current.every((one) => sessions.includes(one)) };

@@ -5,6 +5,7 @@ import {
   type OffsetChange,
   type OffsetStore,
   type PartitionedSource,
+  type PipelineOffsets,
   type RateLimiter,
   type RegisteredPipeline,
   type ReplayNotes,
@@ -36,6 +37,11 @@ interface BuiltConfig {
   /** For a partitioned source: the aggregate of all partitions, or the one that `partition` names. */
   readonly source: CompleteSource;
   readonly deadLetters?: CompleteStore | undefined;
+  readonly offsets: PipelineOffsets;
+  /** The same store, with its own `controls` and `instances` if it has any. */
+  readonly offsetStore: OffsetStore;
+  /** An owner's duties to the SQL store's pause and holds; see `SqlControls`. Unset without state tables. */
+  readonly sqlControls?: Record<'prepare' | 'takeOver' | 'moveAgain', () => Promise<void>> | undefined;
   readonly partitioned: PartitionedSource | undefined;
   /** Set in the copy of the config that runs one partition. */
   readonly partition?: number | undefined;

@@ -5,6 +5,7 @@ import {
   type SourceDatabase,
   SOURCE_DEFAULTS,
   type IdentifiedDatabase,
+  type OffsetStore,
   type OperationCheckpoints,
   type Source,
   type SourceDefaults,
@@ -23,7 +24,8 @@ import { ScopeRecord } from './scope-record.js';
 import { hasRandomPart, joinName, SEPARATOR } from './scope.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
 
-interface Parts extends Pick<PipelineConfig, 'offsets' | 'environment'> {
+interface Parts extends Pick<PipelineConfig, 'environment'> {
+  readonly offsets: OffsetStore;
   readonly source: Source;
   readonly deadLetters: DeadLetterStore | undefined;
 }

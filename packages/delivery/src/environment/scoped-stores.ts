@@ -1,4 +1,4 @@
-import type { DeadLetterStore, OffsetStore } from '@strandline/core';
+import type { ControlStore, DeadLetterStore, FormerControls, OffsetStore } from '@strandline/core';
 import { overlay } from '../support/overlay.js';
 import { fieldsOf, recordsOf, SCOPE_FIELD } from '../support/progress.js';
 import type { OffsetNames } from './offset-names.js';
@@ -29,12 +29,13 @@ export function scopedOffsets(
       ]);
     return Object.fromEntries(entries) as Partial<Part>;
   };
-  const { bookmarks, instances, controls } = store;
+  const { bookmarks, instances } = store;
+  const controls = store.controls as (ControlStore & FormerControls) | undefined;
   return overlay(store, {
     ...scoped(store, ['replaced', 'remove', 'checkWritable'], ['commit', 'replace']),
     bookmarks: overlay(bookmarks, scoped(bookmarks, ['list', 'get', 'delete'], ['create'])),
-    instances: overlay(instances, scoped(instances, ['report', 'leave', 'list'])),
-    controls: overlay(controls, scoped(controls, ['load', 'newer'], ['change'])),
+    instances: instances && overlay(instances, scoped(instances, ['report', 'leave', 'list'])),
+    controls: controls && overlay(controls, scoped(controls, ['load', 'newer', 'remove'], ['change'])),
     async load(name) {
       const stored = await names.stored(name);
       const offset = await store.load(stored);

@@ -9,7 +9,7 @@ import {
   type LogState,
   type Offset,
   type OffsetChange,
-  type OffsetStore,
+  type PipelineOffsets,
   type Position,
   type RegisteredPipeline,
   type ReplacedOffset,
@@ -31,7 +31,7 @@ const SAME_CHANGE_WITHIN = 5_000;
 interface AggregateOffsetsOptions {
   readonly pipeline: string;
   /** Stores the partitions' offsets, and the state of the pipeline as a whole. */
-  readonly store: OffsetStore;
+  readonly store: PipelineOffsets;
   readonly partitions: () => Promise<number>;
   readonly inspect: () => Promise<LogState>;
 }
@@ -41,13 +41,13 @@ interface AggregateOffsetsOptions {
  * that has an offset, and its epoch is the highest one. Bookmarks, controls and instance reports belong to the
  * pipeline. Calls for any other name are passed to the store.
  */
-export class AggregateOffsets implements OffsetStore {
+export class AggregateOffsets implements PipelineOffsets {
   readonly name: string;
   readonly bookmarks: BookmarkStore;
   readonly instances: InstanceStore;
   readonly controls: ControlStore;
   /** The store that the partitions commit to. */
-  readonly store: OffsetStore;
+  readonly store: PipelineOffsets;
   readonly #options: AggregateOffsetsOptions;
 
   constructor(options: AggregateOffsetsOptions) {

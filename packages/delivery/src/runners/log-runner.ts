@@ -1,8 +1,8 @@
 import {
   OwnershipLostError,
   StrandlineError,
-  type OffsetStore,
   type OpenRequest,
+  type PipelineOffsets,
   type SourceStream,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
@@ -46,7 +46,7 @@ interface LogRunnerOptions extends RunnerOptions {
 
 /** Runs one log, or one partition: waits for ownership, runs a session, and starts over when ownership is lost. */
 export class LogRunner implements Runner {
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   readonly #options: LogRunnerOptions;
   readonly #counters = new Counters();
   readonly #observer = new Observer();
@@ -173,6 +173,8 @@ export class LogRunner implements Runner {
     }
     // A first start creates its slot before it saves an offset. If that save failed, the slot would hold the log for nobody.
     else await config.offsets.checkWritable?.(storedAs(config));
+    // Only the owner must be able to write, but a standby that could never take over should say so now.
+    if (!lifecycle.hasWorked) await config.sqlControls?.prepare().catch(unlessOutage);
     const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
     const claim = new OffsetClaim(config, isNewServer, guard?.approveClaim.bind(guard));
@@ -300,6 +302,10 @@ export class LogRunner implements Runner {
     this.#notOpened = null;
     this.#options.lifecycle.working(state);
   }
+}
+
+function unlessOutage(error: unknown): void {
+  if (error instanceof StrandlineError && error.code === 'LETTERS_SCHEMA') throw error;
 }
 
 function isTransient(error: unknown): error is StrandlineError {

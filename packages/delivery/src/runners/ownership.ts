@@ -65,6 +65,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
     marks,
     relationTo: (saved) => relationOf(request, saved),
   });
+  await config.sqlControls?.takeOver();
   // Read before the first dispatch: a held key must not run just because a process has died.
   const controls = await request.controls.load(progress.offset ?? stream.offset);
   // After the controls, because a rebuild stores its list before it releases its keys.

@@ -12,6 +12,7 @@ import { sharedLimits, type SharedLimits } from '../engine/session-context.js';
 import { AggregateOffsets } from '../partitions/aggregate-offsets.js';
 import { partitionNumbers } from '../partitions/per-partition.js';
 import type { Session } from '../session/session.js';
+import { withState } from '../state/route-state.js';
 import { aggregateStatus, mergeDetails } from '../status/aggregate.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import { faultOf } from '../status/reported-error.js';
@@ -54,7 +55,7 @@ export class PartitionedRunner implements Runner {
     this.#shared = sharedLimits(config, log);
     this.offsets = new AggregateOffsets({
       pipeline: config.name,
-      store: source.offsets(config.offsets),
+      store: withState(source.offsets(config.offsets), config.offsets),
       partitions: () => source.partitions(this.#request),
       inspect: () => config.source.inspect(this.#request),
     });

@@ -1,4 +1,4 @@
-import type { Logger, OffsetStore } from '@strandline/core';
+import type { Logger, PipelineOffsets } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { IdentityGuard } from '../identity/guard.js';
 import type { Session } from '../session/session.js';
@@ -27,7 +27,7 @@ export interface RunnerOptions {
 /** Acquires ownership and runs sessions. It hides from the layers above whether the source has partitions. */
 export interface Runner {
   /** The store in which the pipeline appears to have a single offset. */
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   /** The highest epoch claimed; null before the first claim. */
   readonly epoch: number | null;
   /** Runs until the lifecycle's signal aborts, then drains. */

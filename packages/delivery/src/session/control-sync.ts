@@ -1,8 +1,7 @@
 import { NO_CONTROLS, type Controls, type ControlStore, type HeldKey, type Position } from '@strandline/core';
 import type { ClaimedTable } from '../dead-letters/table.js';
 import type { SessionContext } from '../engine/session-context.js';
-import { changeControls, type Edit } from '../state/change-controls.js';
-import { withEntries } from '../state/control-merge.js';
+import { changeControls, withEntries, type Edit } from '../state/change-controls.js';
 import type { Rebuilt } from '../engine/recorder.js';
 import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { isRetryable } from '../support/errors.js';
@@ -120,8 +119,6 @@ export class ControlSync {
       else await this.#restore(found);
       this.#quietPolls = found === null && this.#quickPolls < 0 ? this.#quietPolls + 1 : 0;
       if (this.#quietPolls >= QUIET_POLLS) await this.#compareEntries();
-      // An answer with our own revision is a pause that has reached the offset store while the SQL store is down.
-      if (found?.revision === revision) return;
       if (this.#unreachable) log.info({}, 'pause and hold state is readable again');
       this.#unreachable = false;
     } catch (error) {
@@ -154,7 +151,7 @@ export class ControlSync {
     if (paused !== null || held.length > 0)
       log.warn(
         { held: held.length, paused: paused !== null },
-        'the offset store had lost the pause and hold state; saved it again',
+        'the SQL store had lost the pause and hold state; saved it again',
       );
   }
 

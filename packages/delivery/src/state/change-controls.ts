@@ -1,12 +1,25 @@
-import type { Controls, ControlStore } from '@strandline/core';
+import type { Controls, ControlStore, Order } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 
-const MAX_ATTEMPTS = 20;
+export const MAX_ATTEMPTS = 20;
 
 export type ControlState = Pick<Controls, 'paused' | 'held'>;
 
 /** Computes the new state from the controls that were read. Returns null for no change. */
 export type Edit = (read: Controls) => ControlState | null;
+
+/** `current` plus the entries of `found` that pass the test. On a conflict, the entry of `current` is kept. */
+export function withEntries(
+  current: ControlState,
+  found: ControlState,
+  test: (entry: Order) => boolean,
+): ControlState {
+  const keys = new Set(current.held.map(({ key }) => key));
+  return {
+    paused: current.paused ?? (found.paused !== null && test(found.paused) ? found.paused : null),
+    held: [...current.held, ...found.held.filter((entry) => !keys.has(entry.key) && test(entry))],
+  };
+}
 
 /**
  * Changes a pipeline's controls by compare-and-set, and retries after a concurrent change. Returns the resulting

@@ -1,181 +1,155 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
-  StrandlineError,
+  NO_CONTROLS,
   type ControlRecord,
   type Controls,
   type ControlStore,
   type OffsetStore,
-  type Order,
   type StateStore,
 } from '@strandline/core';
-import { isRetryable } from '../support/errors.js';
-import { loadAnyOffset } from './any-offset.js';
-import { anonymous, merge, mergePoint, minimalCopyOf } from './control-merge.js';
-import { controlsMoved, type ControlState } from './change-controls.js';
-import { hasOlderProcess } from './sql-instances.js';
-import type { StateTables } from './state-tables.js';
+import { isRetryable, PipelineError } from '../support/errors.js';
+import { controlsMoved, MAX_ATTEMPTS, type ControlState } from './change-controls.js';
+import { loadFormer, removeFormer, withFormer } from './former-controls.js';
+import { NAMED_HANDLERS } from './replay-holds.js';
 
-/** Rounds of `sync`. It takes two to write the copy, and more when others write at the same time. */
-const ROUNDS = 20;
-
-/** The controls as both stores had them at one moment. */
-interface View {
+interface Parts {
+  readonly pipeline: string;
   readonly store: StateStore;
+  /** Creates the tables, or throws the reason why they cannot be written. */
+  readonly open: () => Promise<void>;
+  readonly offsets: OffsetStore;
+  /** Whether a process holds the source's lock. False if the source cannot tell. */
+  readonly isOwned: () => Promise<boolean>;
+}
+
+interface View {
+  readonly stored: ControlRecord | null;
+  /** What the offset store still has. */
+  readonly former: Controls;
+  /** Both together. */
   readonly record: ControlRecord;
-  /** Null if the offset store is unreachable. */
-  readonly copy: Controls | null;
-  readonly controls: Controls;
 }
 
 /**
- * Pause and holds in the SQL store. A pipeline moves there when a process of this release first owns it; until then,
- * and while the tables are missing, every call goes to the offset store.
- *
- * Older releases know only the offset store. Their commands are merged from it, and it holds a copy of the controls for
- * as long as one of their processes runs.
+ * Pause and holds in the SQL store. Until an owner has moved the former controls out of the offset store, a read includes them, and a
+ * change stores them too. Only the owner deletes them, because a process of 0.7.0 without a SQL store reads nothing else.
  */
 export class SqlControls implements ControlStore {
-  readonly #tables: StateTables;
-  readonly #offsets: OffsetStore;
-  /** The last view of each pipeline, which keeps the answers to a poll short. */
-  readonly #last = new Map<string, View>();
+  readonly #parts: Parts;
+  /** The last record of each name, which keeps the answers to a poll short. */
+  readonly #last = new Map<string, ControlRecord | null>();
+  /** The names for which this process no longer asks the offset store. */
+  readonly #moved = new Set<string>();
+  #hasOwned = false;
 
-  constructor(tables: StateTables, offsets: OffsetStore) {
-    this.#tables = tables;
-    this.#offsets = offsets;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
-  async load(pipeline: string): Promise<Controls> {
-    return (await this.#read(pipeline))?.controls ?? this.#offsets.controls.load(pipeline);
+  async load(name: string): Promise<Controls> {
+    return controlsOf((await this.#read(name)).record);
   }
 
-  async newer(pipeline: string, revision: number): Promise<Controls | null> {
-    let controls: Controls | null;
-    try {
-      controls = await this.sync(pipeline, this.#last.get(pipeline));
-    } catch (error) {
-      // Tables that can be read but not written still give the controls, merged with commands in the offset store.
-      const isRefused = error instanceof StrandlineError && error.code === 'LETTERS_SCHEMA';
-      const view = isRefused ? await this.#read(pipeline) : null;
-      if (view !== null) return view.controls;
-      const paused = isRetryable(error) ? await this.#pausedMeanwhile(pipeline) : null;
-      if (paused === null) throw error;
-      return paused;
+  async newer(name: string, revision: number): Promise<Controls | null> {
+    const { record } = await this.#read(name, this.#last.get(name));
+    return record.revision === revision ? null : controlsOf(record);
+  }
+
+  async change(name: string, read: Controls, { paused, held }: ControlState): Promise<Controls | null> {
+    const { stored, former, record } = await this.#read(name);
+    if (!isDeepStrictEqual(controlsOf(record), controlsOf(read))) return null;
+    if (!this.#hasOwned && (stored === null || former.revision > 0)) await this.#refuseDeafOwner();
+    const next = { ...record, revision: record.revision + 1, paused, held };
+    await this.#parts.open();
+    if (stored === null) await this.#parts.store.createControls(name, record);
+    return (await this.#parts.store.replaceControls(name, next)) ? controlsOf(next) : null;
+  }
+
+  /** Throws if the tables are missing and cannot be created, or cannot be written. */
+  prepare(): Promise<void> {
+    return this.#parts.open();
+  }
+
+  /** Moves the former controls. Call it with the source's lock, before any handler. */
+  async takeOver(): Promise<void> {
+    const { pipeline, open } = this.#parts;
+    await open();
+    for (const name of [pipeline, pipeline + NAMED_HANDLERS]) await this.#move(name);
+    this.#hasOwned = true;
+  }
+
+  /** For the owner: moves what has appeared since, from a command of 0.7.0 or a restored snapshot. */
+  async moveAgain(): Promise<void> {
+    const { pipeline, offsets } = this.#parts;
+    const { paused, held } = await loadFormer(offsets, pipeline);
+    if (paused !== null || held.length > 0) await this.#move(pipeline);
+  }
+
+  async #move(name: string): Promise<void> {
+    const { pipeline, store, offsets } = this.#parts;
+    for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
+      const stored = await store.loadControls(name, null);
+      const { former, record } = this.#viewOf(stored, await loadFormer(offsets, name));
+      // The pipeline gets a record even if it is empty. Without one, a command of 0.7.0 would write to the offset store.
+      const isNeeded = name === pipeline || former.revision > 0;
+      // After a write, the next round shows whether it has won.
+      if (stored === null && isNeeded) await store.createControls(name, record);
+      else if (stored !== null && record !== stored)
+        await store.replaceControls(name, { ...record, revision: record.revision + 1 });
+      else {
+        await removeFormer(offsets, name, former);
+        this.#moved.add(name);
+        return;
+      }
     }
-    if (controls === null) return this.#offsets.controls.newer(pipeline, revision);
-    return controls.revision === revision ? null : controls;
+    throw controlsMoved(name);
   }
 
-  async change(pipeline: string, read: Controls, by: ControlState): Promise<Controls | null> {
-    let view = await this.#read(pipeline);
-    // No older process can be waiting for the controls of a pipeline that never ran.
-    if (view === null && (await loadAnyOffset(this.#offsets, pipeline)) === null)
-      view = await this.#read(pipeline, true);
-    if (view === null) return this.#offsets.controls.change(pipeline, read, by);
-    if (view.controls.revision !== read.revision || !isSame(view.controls, read)) return null;
-    const saved = await this.#save(pipeline, view, by, true);
-    if (saved === null) return null;
-    return saved.isSettled ? saved.controls : ((await this.sync(pipeline)) ?? saved.controls);
-  }
-
-  /** Stores the commands of older releases and updates their copy. Null if the pipeline has not moved. */
-  async sync(pipeline: string, last?: View): Promise<Controls | null> {
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const view = await this.#read(pipeline, undefined, round === 0 ? last : undefined);
-      if (view === null) return null;
-      const saved = await this.#save(pipeline, view, view.controls, false);
-      if (saved?.isSettled === true) return saved.controls;
+  async #read(name: string, known: ControlRecord | null = null): Promise<View> {
+    const { store, offsets } = this.#parts;
+    if (this.#moved.has(name)) return this.#viewOf(await this.#stored(name, known), NO_CONTROLS);
+    // In this order, a move in between cannot hide an entry from both reads.
+    const [former] = await Promise.allSettled([loadFormer(offsets, name)]);
+    const stored = await this.#stored(name, known);
+    if (former.status === 'fulfilled') {
+      if (stored !== null && former.value.revision === 0) this.#moved.add(name);
+      return this.#viewOf(stored, former.value);
     }
-    throw controlsMoved(pipeline);
+    // Once the pipeline has a record, its commands work while the offset store is down. The owner moves what that may still have.
+    if (
+      !isRetryable(former.reason) ||
+      (stored ?? (await store.loadControls(this.#parts.pipeline, null))) === null
+    )
+      throw former.reason;
+    this.#moved.add(name);
+    return this.#viewOf(stored, NO_CONTROLS);
   }
 
-  /** For an outage of the SQL store: leaves a pause without name and note in the offset store, to be merged later. */
-  async pauseInOffsetStore(pipeline: string, command: Order): Promise<Order | null> {
-    const { controls } = this.#offsets;
-    for (let round = 0; round < ROUNDS; round += 1) {
-      const copy = await controls.load(pipeline);
-      if (copy.paused !== null) return copy.paused;
-      if ((await controls.change(pipeline, copy, { paused: anonymous(command), held: copy.held })) !== null)
-        return null;
-    }
-    throw controlsMoved(pipeline);
+  async #stored(name: string, known: ControlRecord | null): Promise<ControlRecord | null> {
+    const stored = await this.#parts.store.loadControls(name, known);
+    this.#last.set(name, stored);
+    return stored;
   }
 
-  /** Changes nothing, unless it moves the pipeline. */
-  async #read(pipeline: string, move: boolean = this.#tables.isStarted, last?: View): Promise<View | null> {
-    const store = await this.#tables.open(move);
-    if (store === null) return null;
-    const record = await store.loadControls(pipeline, last?.record ?? null);
-    if (record === null) {
-      if (!move) return null;
-      const first = await this.#offsets.controls.load(pipeline);
-      await store.createControls(pipeline, { ...first, merged: mergePoint(null, first, first) });
-      return this.#read(pipeline, false);
-    }
-    const copy = await this.#unlessUnneeded(pipeline, store, this.#loadCopy(pipeline, last));
-    const { paused, held } = copy === null ? record : merge(record, copy);
-    const view = { store, record, copy, controls: { revision: record.revision, paused, held } };
-    this.#last.set(pipeline, view);
-    return view;
+  #viewOf(stored: ControlRecord | null, former: Controls): View {
+    const base = stored ?? { ...NO_CONTROLS, revision: former.revision, merged: null };
+    return { stored, former, record: withFormer(base, former, this.#parts.offsets) };
   }
 
-  async #loadCopy(pipeline: string, last: View | undefined): Promise<Controls | null> {
-    const { controls } = this.#offsets;
-    if (last?.copy) return (await controls.newer(pipeline, last.copy.revision)) ?? last.copy;
-    // Unlike `load`, `newer` does not wait for a store that was just unreachable. No revision is negative.
-    return this.#last.get(pipeline)?.copy === null ? controls.newer(pipeline, -1) : controls.load(pipeline);
-  }
-
-  /** Null if another process wrote first. After a write to the copy, another round must confirm it. */
-  async #save(
-    pipeline: string,
-    { store, record, copy }: View,
-    { paused, held }: ControlState,
-    isCommand: boolean,
-  ): Promise<{ readonly controls: Controls; readonly isSettled: boolean } | null> {
-    const wanted =
-      copy &&
-      (await this.#unlessUnneeded(pipeline, store, this.#wantedCopy(pipeline, { paused, held }, copy)));
-    // Without a copy to compare with, the merge point stays; a later merge then finds the same commands again.
-    const merged = copy === null ? record.merged : mergePoint(record.merged, copy, wanted ?? copy);
-    let { revision } = record;
-    if (isCommand || !isDeepStrictEqual(record, { revision, paused, held, merged })) {
-      revision += 1;
-      if (!(await store.replaceControls(pipeline, { revision, paused, held, merged }))) return null;
-    }
-    const controls = { revision, paused, held };
-    if (copy === null || wanted === null || isSame(wanted, copy)) return { controls, isSettled: true };
-    const written = this.#offsets.controls.change(pipeline, copy, wanted).then(() => true);
-    return { controls, isSettled: (await this.#unlessUnneeded(pipeline, store, written)) === null };
-  }
-
-  async #wantedCopy(pipeline: string, state: ControlState, copy: Controls): Promise<ControlState> {
-    const isEmpty = state.paused === null && state.held.length === 0;
-    if (isEmpty || hasOlderProcess(await this.#offsets.instances.list(pipeline))) return state;
-    return minimalCopyOf(state, copy);
-  }
-
-  /** An outage of the offset store gives null while the owner is known to read the SQL store. */
-  async #unlessUnneeded<T>(pipeline: string, store: StateStore, call: Promise<T>): Promise<T | null> {
-    try {
-      return await call;
-    } catch (error) {
-      const reports = isRetryable(error) ? await store.instances.list(pipeline) : [];
-      if (reports.some(({ state }) => state === 'running')) return null;
-      throw error;
-    }
-  }
-
-  /** The last known controls with a pause that has reached the offset store since. */
-  async #pausedMeanwhile(pipeline: string): Promise<Controls | null> {
-    const last = this.#last.get(pipeline);
-    if (last?.record.paused !== null) return null;
-    const copy = await this.#loadCopy(pipeline, last).catch(() => null);
-    const paused = copy && merge(last.record, copy).paused;
-    return paused && { ...last.controls, paused };
+  /** An owner that does not report to the SQL store would not obey what is written there. */
+  async #refuseDeafOwner(): Promise<void> {
+    const { pipeline, store, isOwned } = this.#parts;
+    const isReported = async (): Promise<boolean> =>
+      (await store.instances.list(pipeline)).some(({ state }) => state !== 'standby' && state !== 'failed');
+    if ((await isReported()) || !(await isOwned()) || (await isReported())) return;
+    throw new PipelineError(
+      'PIPELINE_RUNNING',
+      `The process that owns the pipeline ${pipeline} does not report to this SQL store, so it would ignore a pause or hold there. It may run an earlier release without one.`,
+      'Run the command with the release and the config of that process, or stop the process first.',
+    );
   }
 }
 
-function isSame(a: ControlState, b: ControlState): boolean {
-  return isDeepStrictEqual([a.paused, a.held], [b.paused, b.held]);
+function controlsOf({ revision, paused, held }: Controls): Controls {
+  return { revision, paused, held };
 }

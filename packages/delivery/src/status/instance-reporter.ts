@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { InstanceStore, InstanceReport, Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
-import type { MirroredInstances } from '../state/sql-instances.js';
 import { errorFields } from '../support/error-fields.js';
 import { errorWarning } from '../support/warnings.js';
 
@@ -10,7 +9,7 @@ import { errorWarning } from '../support/warnings.js';
 const REPORT_INTERVAL = 1_000;
 /** Milliseconds after which a report expires. A few reports may fail before the process disappears from the list. */
 const REPORT_TTL = 5_000;
-/** Consecutive failed reports after which one warning is logged. */
+/** Consecutive reports that must fail before that is a problem. Fewer may be lost to a reconnect. */
 const WARN_AFTER = 3;
 /** The report of a failed process is kept longer, so that an operator can see it. */
 const FAILURE_TTL = 60_000;
@@ -21,8 +20,6 @@ export type InstanceView = Pick<InstanceReport, 'state' | 'epoch' | 'details'>;
 
 interface InstanceReporterOptions {
   readonly register: InstanceStore;
-  /** Gets the reports that fall due while `register` has not answered. */
-  readonly meanwhile?: Pick<MirroredInstances, 'renew'> | null;
   readonly pipeline: string;
   readonly log: Logger;
   readonly snapshot: () => InstanceView;
@@ -46,6 +43,8 @@ export class InstanceReporter {
   #arrived = false;
   /** Consecutive reports that did not reach the store. */
   #failures = 0;
+  /** Reports that fell due while one was waiting, as for a lock, since the last that arrived. */
+  #skipped = 0;
 
   constructor(options: InstanceReporterOptions) {
     this.#options = options;
@@ -55,12 +54,17 @@ export class InstanceReporter {
     this.#timer = setInterval(() => {
       this.#options.tick?.();
       if (this.#pending === null) this.#report();
-      else this.#options.meanwhile?.renew(this.#options.pipeline, this.#current(), REPORT_TTL);
+      else this.#skipped += 1;
     }, REPORT_INTERVAL).unref();
     this.#report();
   }
 
-  /** Whether the last report reached the offset store. A standby has no other way to check that store. */
+  /** Whether several reports in a row have failed or are overdue. */
+  get isFailing(): boolean {
+    return this.#failures + this.#skipped >= WARN_AFTER;
+  }
+
+  /** Whether the last report that has ended reached the store. */
   get reachesStore(): boolean {
     return this.#failures === 0;
   }
@@ -128,12 +132,13 @@ export class InstanceReporter {
       await register.report(pipeline, this.#current(), ttl);
       this.#arrived = true;
       this.#failures = 0;
+      this.#skipped = 0;
     } catch (error) {
       this.#arrived = false;
       this.#failures += 1;
       log[this.#failures === WARN_AFTER ? 'warn' : 'debug'](
         errorWarning(error),
-        "cannot write this process's status report to the offset store",
+        "cannot write this process's status report",
       );
     }
   }

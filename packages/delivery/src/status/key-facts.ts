@@ -1,5 +1,4 @@
 import type { Controls, WaitingKey } from '@strandline/core';
-import { LEFT_OUT } from '../state/redact.js';
 import { splitHolds, type ReplayHoldView } from '../state/replay-holds.js';
 import { canonicalKey } from '../support/short-key.js';
 import { HUNG_AFTER } from '../telemetry/hung-calls.js';
@@ -77,8 +76,6 @@ export class KeyExplainer {
       ...abandoned.slice(0, LISTED_KEYS),
     ].filter((key) => !names.has(canonicalKey(key)) && names.add(canonicalKey(key)));
     const isOwn = (key: string, { state }: KeyWait): boolean => {
-      // While the SQL store is away, reports go to the offset store without their keys.
-      if (key === LEFT_OUT) return false;
       // An outage keeps a parked key released once its scheduled retry has begun.
       if (state === 'waiting' || state === 'paused') return hasFailed(this.#stored.get(canonicalKey(key)));
       // The table does not say which group a key belongs to, but those of a waiting group are the ones that overflow.

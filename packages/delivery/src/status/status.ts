@@ -30,7 +30,7 @@ export interface PipelineStatus extends ExecutorCounts, Outcomes, DeadLetterStat
   /** Whether the last commit reached the offset store. */
   readonly offsetsAvailable: boolean;
   /**
-   * Whether the last status report, sent every second, reached the offset store. This covers standbys and
+   * Whether the offset store answered its last check, which is made every second. This covers standbys and
    * idle owners, which do not commit.
    */
   readonly offsetsReached: boolean;

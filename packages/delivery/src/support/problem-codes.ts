@@ -80,7 +80,7 @@ export const PROBLEMS = {
   ],
   OFFSETS_UNREACHABLE: [
     'critical',
-    'The offset or the status report cannot be saved.',
+    'The offset cannot be saved, or the offset store does not answer.',
     'Check the offset store and its credentials',
   ],
   SOURCE_WITHHOLDING: [
@@ -213,7 +213,7 @@ export const PROBLEMS = {
   DEAD_LETTERS_UNREACHABLE: ['warning', 'The owner cannot use the dead-letter table.', 'Check its database'],
   SQL_STORE_UNWRITABLE: [
     'warning',
-    'A checkpoint, or three status reports in a row, did not reach the SQL store. Reports go to the offset store meanwhile, without keys and error messages.',
+    'A checkpoint, or three status reports in a row, did not reach the SQL store. Other processes cannot see the status of this one meanwhile, and `pause` may fail.',
     advise`See the error in the log, then run ${DOCTOR}`,
   ],
   GAP_REPAIRED: [

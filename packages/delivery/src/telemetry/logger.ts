@@ -19,6 +19,14 @@ export function hashedKey(key: string, secret: string): string {
   return createHmac('sha256', secret).update(key).digest('hex').slice(0, DIGITS);
 }
 
+/** The hash by which the log names a key, or would with `logKeys: 'hashed'`. */
+export function keyDigest(
+  { name, logKeys }: { readonly name: string; readonly logKeys: LogKeys },
+  key: string,
+): string {
+  return hashedKey(key, typeof logKeys === 'object' ? logKeys.secret : name);
+}
+
 /** Objects nested deeper than this are left out of a line. The limit also ends cycles. */
 const MAX_DEPTH = 6;
 

@@ -3,7 +3,6 @@ import { ScriptedPartitions } from '@strandline/test-kit';
 import { describe, expect, it } from 'vitest';
 import type { GroupsOptions } from '../../src/config/groups.js';
 import { configure } from '../../src/configure.js';
-import { redacted } from '../../src/state/redact.js';
 import { Observer } from '../../src/status/observer.js';
 import { outageOf, problemsOf } from '../../src/status/problems.js';
 import { rootCausesOf } from '../../src/status/root-causes.js';
@@ -362,7 +361,7 @@ describe('in a session', () => {
     });
   });
 
-  it('a report lists the largest and the oldest groups within a bound, and can hide their names', async () => {
+  it('a report lists the largest and the oldest groups within a bound', async () => {
     const tenants = await Tenants.start({ by: ({ key }) => key });
     tenants.session.executor.holds.paused = true;
     tenants.put(keysOf('small', 100));
@@ -372,6 +371,5 @@ describe('in a session', () => {
     expect(groups).toMatchObject({ active: 101, failing: 0 });
     expect(groups?.listed.length).toBeLessThanOrEqual(10);
     expect(groups?.listed[0]).toMatchObject({ group: 'large', events: 3, state: 'active' });
-    expect(JSON.stringify(redacted(groups, () => 'hidden'))).not.toMatch(/large|small/);
   });
 });

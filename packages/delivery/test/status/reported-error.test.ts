@@ -1,6 +1,5 @@
 import { advise, StrandlineError, strandline, type InstanceReport } from '@strandline/core';
 import { expect, test } from 'vitest';
-import { LEFT_OUT, redacted } from '../../src/state/redact.js';
 import { readInstanceDetails } from '../../src/status/instance-details.js';
 import { NO_DETAILS } from '../../src/status/observer.js';
 import { problemsOf } from '../../src/status/problems.js';
@@ -14,9 +13,9 @@ const FAILED = {
   offsetsReached: true,
 } as const;
 
-/** The problem of a failed process, from the report that Redis gets. */
+/** The problem of a failed process, from a report that has only its fault. */
 function problemFor(error: unknown) {
-  const stored: InstanceReport['details'] = redacted({ ...NO_DETAILS, ...faultOf(error) }, () => LEFT_OUT);
+  const stored: InstanceReport['details'] = { ...NO_DETAILS, ...faultOf(error) };
   expect(JSON.stringify(stored)).not.toContain('ada');
   return problemsOf({ ...FAILED, details: readInstanceDetails(stored) })[0];
 }

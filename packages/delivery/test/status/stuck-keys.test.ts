@@ -1,6 +1,5 @@
 import { DeferError, inboxWait, PermanentError } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
-import { LEFT_OUT, redacted } from '../../src/state/redact.js';
 import { ENDED_REPLAY } from '../../src/state/replay-holds.js';
 import { readInstanceDetails, type InstanceDetails } from '../../src/status/instance-details.js';
 import { KeyExplainer } from '../../src/status/key-facts.js';
@@ -226,18 +225,4 @@ test('a key that waits for its inbox is told that a changed password needs a res
     waitOf({ stored, outage: { code, error: null } }, ACTIONS)?.action;
   expect(actionIn('INBOX_UNAVAILABLE')).toMatch(/old password, restart the process$/);
   expect(actionIn('BREAKER_OPEN')).toBe('No action needed here');
-});
-
-test('a report without keys, as in the offset store, lists no stuck key', async () => {
-  const harness = await OutageHarness.start();
-  harness.append(['poison']);
-  await pass(1_000);
-  const stuck = (details: InstanceDetails) =>
-    new KeyExplainer(
-      { details, isStopped: false, controls: null, stored: null, now: 0 },
-      () => ACTIONS,
-    ).stuck();
-  const details = harness.pipeline.details();
-  expect(stuck(details)).toMatchObject([{ key: 'poison' }]);
-  expect(stuck(redacted(details, () => LEFT_OUT) as InstanceDetails)).toEqual([]);
 });

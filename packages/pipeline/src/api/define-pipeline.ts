@@ -86,7 +86,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
   constructor(configured: PipelineConfig, options?: PipelineInternals['options']) {
     super(configured, RECOVERY);
     this.#options = options;
-    const { config, context, runner, state, handled, instance } = this.parts();
+    const { config, context, runner, handled, instance } = this.parts();
     const { name, log, signal, identity } = context;
     this.#config = config;
     this.#context = context;
@@ -110,13 +110,12 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         : (replay) => replayGaps.beforeReplay().then(() => openWork(replay)),
       {
         name,
-        offsets: state.offsets,
+        offsets: config.offsets,
         instance,
         sessions: () => runner.sessions(),
         isOwned: async () =>
           !config.partitioned &&
           (await askSource(config, (opening) => config.source.inspect(opening)))?.isOwned === true,
-        mayStoreKeys: () => state.mayStoreKeys(),
         checkIdentity: (dryRun) => (dryRun ? identity.checkEnvironment('read') : identity.check()),
       },
     );
@@ -189,18 +188,17 @@ class PipelineFacade extends LivePipeline implements Pipeline {
   }
 
   destroy(options: DestroyOptions = {}): Promise<readonly DestroyItem[]> {
-    return destroy(this.#context, { ...this.#config, offsets: this.parts().state.offsetStore }, options);
+    return destroy(this.#context, this.#config, options);
   }
 
   [INTERNALS](): PipelineInternals | undefined {
-    const [options, context] = [this.#options, this.#context];
-    const config = { ...this.#config, offsets: this.parts().state.offsetStore };
+    const [options, context, config] = [this.#options, this.#context, this.#config];
     const inboxNeeds: PipelineInternals['inboxNeeds'] = async () => {
       await config.code.load({ pipeline: config.name, signal: context.signal, log: context.log });
       return (await Promise.all(config.code.parts.flatMap((parts) => inboxNeedsOf(parts) ?? []))).flat();
     };
     const { signal, log } = context;
-    const storedOffsets = new StoredOffsets(config.environment?.sharedOffsets ?? config.offsets, context);
+    const storedOffsets = new StoredOffsets(config.environment?.sharedOffsets ?? config.offsetStore, context);
     return (
       options && {
         options,

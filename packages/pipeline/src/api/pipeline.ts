@@ -4,7 +4,7 @@ import type {
   Finding,
   HandlerParts,
   Logger,
-  OffsetStore,
+  PipelineOffsets,
   OutboxEvent,
   Source,
 } from '@strandline/core';
@@ -49,7 +49,7 @@ export interface Pipeline extends AsyncDisposable {
   readonly name: string;
   /** The source that the pipeline reads. */
   readonly source: Source;
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   /** The lifecycle hooks and `strandline doctor` checks of its handlers. Empty until `load` has supplied them. */
   readonly handlerParts: readonly HandlerParts[];
   /** The pipeline's logger. It adds the pipeline's name, and formats keys according to `logKeys`. */

@@ -10,7 +10,6 @@ import {
   type PipelineConfig,
   type RepairPosition,
   type SavedProgress,
-  type StateRouter,
 } from '@strandline/delivery';
 import {
   hasFinished,
@@ -37,7 +36,7 @@ export async function deliverRepair(
   config: PipelineConfig,
   context: VerifyContext,
   start: RepairPosition,
-  { onProgress, sqlInstances }: Pick<RepairOptions, 'onProgress'> & Pick<StateRouter, 'sqlInstances'>,
+  { onProgress }: Pick<RepairOptions, 'onProgress'>,
 ): Promise<Delivery> {
   const { pipeline, signal, log } = context;
   const plan = new RepairPlan(context.lists, pipeline, start.plan);
@@ -77,7 +76,6 @@ export async function deliverRepair(
   // It runs the live handler, so a rebuild must see it and wait for it, as for any owner.
   const reporter: InstanceReporter = new InstanceReporter({
     register: config.offsets.instances,
-    meanwhile: sqlInstances,
     pipeline,
     log,
     snapshot: () => ({

@@ -301,7 +301,7 @@ export async function activeReports(
   offsets: Pick<OffsetStore, 'instances'>,
   name: string,
 ): Promise<InstanceReport[]> {
-  return (await offsets.instances.list(name)).filter(({ state }) => !INACTIVE.has(state));
+  return ((await offsets.instances?.list(name)) ?? []).filter(({ state }) => !INACTIVE.has(state));
 }
 
 /** Throws `PIPELINE_RUNNING` while the pipeline runs or stands by, here or in any process that reports itself. */

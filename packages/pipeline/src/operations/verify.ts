@@ -176,9 +176,8 @@ export class VerifyOperations {
       return planRepair({ ...locked, refuted }, { ...options, approve });
     });
     const planned = { ...plan, found: withPasteable(plan.found, context.pipeline) };
-    const { sqlInstances } = this.#context;
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
-    return { ...planned, ...(await deliverRepair(this.#config, context, at, { ...options, sqlInstances })) };
+    return { ...planned, ...(await deliverRepair(this.#config, context, at, options)) };
   }
 
   /** Throws `PIPELINE_STATE` after a stop. */

@@ -4,7 +4,7 @@ import {
   PermanentError,
   type Logger,
   type Offset,
-  type OffsetStore,
+  type PipelineOffsets,
 } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -40,7 +40,7 @@ class Cluster {
     return pipeline;
   }
 
-  store(): OffsetStore {
+  store(): PipelineOffsets {
     return memoryOffsets({ storage: this.storage });
   }
 

@@ -3,7 +3,7 @@ import {
   StrandlineError,
   type HistoryRead,
   type Offset,
-  type OffsetStore,
+  type PipelineOffsets,
 } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -30,7 +30,7 @@ class Cluster {
   beforeCall: (id: string) => unknown = () => undefined;
   readonly #storage = new Map<string, Offset>();
 
-  offsets(): OffsetStore {
+  offsets(): PipelineOffsets {
     return memoryOffsets({ storage: this.#storage });
   }
 
@@ -129,7 +129,7 @@ test('a rebuild does not repeat the mail of a call that was running when it bega
 test('a rebuild waits for as long as the offset store takes, and says so', async () => {
   await recordOneEvent();
   const [offsets, commits] = [cluster.offsets(), gate()];
-  const commit: OffsetStore['commit'] = (...args) => commits.promise.then(() => offsets.commit(...args));
+  const commit: PipelineOffsets['commit'] = (...args) => commits.promise.then(() => offsets.commit(...args));
   await cluster.start({ offsets: overlay(offsets, { commit }) });
   await cluster.insert(['a']);
   const state = cluster.rebuild(['a']);

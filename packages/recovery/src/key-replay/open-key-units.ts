@@ -1,4 +1,3 @@
-import { advise, strandline } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
@@ -28,9 +27,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     );
   const holdsLiveEvents = request.isLive && !request.dryRun;
   // A strict replay through a named handler stops no live events, but its holds still show which keys are half rebuilt.
-  const inherits =
-    holdsLiveEvents ||
-    (isStrict(request.mode) && replay.holdOf !== null && (await replay.live.mayStoreKeys()));
+  const inherits = holdsLiveEvents || (isStrict(request.mode) && replay.holdOf !== null);
   const lock = inherits ? new NameLock(replay) : null;
   const inherited = lock ? await inheritedKeys(replay, lock) : new Set<string>();
   const epoch = inherits ? ((await config.offsets.load(request.name))?.epoch ?? 0) : null;
@@ -83,12 +80,6 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
 }
 
 async function inheritedKeys({ live, request }: UnitsRequest, lock: NameLock): Promise<Set<string>> {
-  if (!(await live.mayStoreKeys()))
-    throw new PipelineError(
-      'REPLAY_CONFIG',
-      'The keys cannot be held: logKeys keeps them out of the offset store, and the SQL store has no state tables.',
-      advise`Run the SQL that ${strandline('migrate')} prints, and restart the pipeline.`,
-    );
   await lock.free();
   return keysLeftHeld(live, request, (key) => key !== undefined);
 }

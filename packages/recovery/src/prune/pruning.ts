@@ -4,7 +4,7 @@ import {
   withoutCredentials,
   type HistoryStore,
   type Logger,
-  type OffsetStore,
+  type PipelineOffsets,
   type OutboxPruner,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
@@ -28,7 +28,7 @@ import { PruneTracker } from './tracker.js';
 interface PruningOptions extends Partial<Pick<PipelineConfig, 'deadLetters' | 'history'>> {
   readonly pipeline: string;
   readonly source: CompleteSource;
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   readonly config: PruneConfig;
   readonly log: Logger;
   /** Each round scans the whole table instead of one range. */

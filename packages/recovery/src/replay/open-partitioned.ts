@@ -1,4 +1,4 @@
-import { invariant, type OffsetStore, type PartitionedSource, type Position } from '@strandline/core';
+import { invariant, type PipelineOffsets, type PartitionedSource, type Position } from '@strandline/core';
 import {
   AggregateReader,
   completeSource,
@@ -23,7 +23,7 @@ import { resolveTarget } from './request/targets.js';
  *
  * @param offsets has the pipeline's bookmarks, each with a position in every partition
  */
-export function partitionedOpener(source: PartitionedSource, offsets: OffsetStore): OpenWork {
+export function partitionedOpener(source: PartitionedSource, offsets: PipelineOffsets): OpenWork {
   return async ({ config, request, signal, log }) => {
     const pipeline = { name: config.name, offsets };
     const [from, to] = [await splitTarget(request.from, pipeline), await splitTarget(request.to, pipeline)];

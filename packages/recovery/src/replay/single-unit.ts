@@ -139,7 +139,7 @@ function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: 
   return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
 }
 
-/** The key that the replay holds. Undefined stands for all keys, which are also held if the one key must not be stored. */
+/** The key that the replay holds. Undefined stands for all keys. */
 async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<string | undefined> {
   const { from, to, filter } = request;
   // A mistyped bookmark is refused before live events wait.
@@ -152,10 +152,8 @@ async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<
       ),
       'This replay leaves out events that the live handler may have handled, so older state can win.',
     );
-  const key = (await live.mayStoreKeys()) ? filter.key : undefined;
-  if (isStrict(request.mode))
-    await keysLeftHeld(live, request, (held) => held === (filter.key ?? held) || held === key);
-  return key;
+  if (isStrict(request.mode)) await keysLeftHeld(live, request, (held) => held === (filter.key ?? held));
+  return filter.key;
 }
 
 /**

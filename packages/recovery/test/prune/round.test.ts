@@ -1,4 +1,4 @@
-import type { OffsetStore } from '@strandline/core';
+import type { PipelineOffsets } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { Candidates } from '../../src/prune/candidates.js';
@@ -12,7 +12,7 @@ import { Settlement } from '../../src/prune/settlement.js';
 import { FakeStore, recordingLog } from '../../../delivery/test/helpers/fixtures.js';
 import { FakeOutbox } from './fake-outbox.js';
 
-function storeOf(outbox: FakeOutbox, hidden?: string): OffsetStore {
+function storeOf(outbox: FakeOutbox, hidden?: string): PipelineOffsets {
   const registered = (): ReturnType<FakeOutbox['registered']> =>
     outbox.registered().filter(({ pipeline }) => pipeline !== hidden);
   return Object.assign(new FakeStore(), {

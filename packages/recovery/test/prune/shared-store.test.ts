@@ -1,4 +1,4 @@
-import type { HistorySpan, HistoryState, Offset, OffsetStore, SourceIdentity } from '@strandline/core';
+import type { HistorySpan, HistoryState, Offset, PipelineOffsets, SourceIdentity } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { leftBehind } from '../../src/prune/blockers.js';
 import { idFor, isContinuous } from '../../src/prune/history-guard.js';
@@ -52,7 +52,7 @@ test('a pipeline whose checkpoint is behind its offset counts at its checkpoint'
   const offset = offsetOf('9', { ...HERE, checkpoint: '1.7' });
   const checkpoint = { id: '1.3', follows: null, identity: HERE, watermark: '4' };
   const stores = {
-    offsets: { list: () => Promise.resolve([{ pipeline: 'billing', offset }]) } as unknown as OffsetStore,
+    offsets: { list: () => Promise.resolve([{ pipeline: 'billing', offset }]) } as unknown as PipelineOffsets,
     checkpoints: { list: () => Promise.resolve([{ pipeline: 'billing', epoch: 1, checkpoint }]) },
   };
   const found = await new PipelineRegistry(stores as unknown as RegistryStores, []).all();

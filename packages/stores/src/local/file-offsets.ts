@@ -3,9 +3,8 @@ import {
   invariant,
   type BookmarkStore,
   type CommitResult,
-  type ControlStore,
   type Finding,
-  type InstanceStore,
+  type FormerControls,
   type Offset,
   type OffsetChange,
   type OffsetSeed,
@@ -20,8 +19,7 @@ import { diagnoseDirectory } from './diagnose.js';
 import { EpochFiles } from './epoch-files.js';
 import { closedError } from './errors.js';
 import { FileBookmarks } from './file-bookmarks.js';
-import { FileControls } from './file-controls.js';
-import { FileInstances } from './file-instances.js';
+import { formerControls } from './former-controls.js';
 import { claim, commit, newestOffset, registeredIn } from './ownership.js';
 import { directoryName } from './pipeline-name.js';
 import { readReplaced, replace } from './replace.js';
@@ -66,8 +64,7 @@ export function fileOffsets(options: FileOffsetsOptions): OffsetStore & AsyncDis
 class FileOffsets implements OffsetStore {
   readonly name: string;
   readonly bookmarks: BookmarkStore;
-  readonly instances: InstanceStore;
-  readonly controls: ControlStore;
+  readonly controls: FormerControls;
   readonly #directory: string;
   readonly #queue = new KeyedQueue();
   #isClosed = false;
@@ -78,8 +75,7 @@ class FileOffsets implements OffsetStore {
     const inDirectory = <T>(pipeline: string, work: (directory: string) => Promise<T>): Promise<T> =>
       this.#serialized(pipeline, (files) => work(files.directory));
     this.bookmarks = new FileBookmarks(inDirectory);
-    this.instances = new FileInstances(inDirectory);
-    this.controls = new FileControls(inDirectory);
+    this.controls = formerControls(inDirectory);
   }
 
   load(pipeline: string): Promise<Offset | null> {

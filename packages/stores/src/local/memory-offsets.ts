@@ -7,7 +7,7 @@ import type {
   Offset,
   OffsetChange,
   OffsetSeed,
-  OffsetStore,
+  PipelineOffsets,
   RegisteredPipeline,
   ReplacedOffset,
 } from '@strandline/core';
@@ -15,19 +15,13 @@ import { checkName } from '../offsets-error.js';
 import { changeOf, isSameOffset } from '../records.js';
 import { closedError } from './errors.js';
 import { diagnoseMemory } from './diagnose.js';
-import {
-  recordsOf,
-  MemoryBookmarks,
-  MemoryControls,
-  MemoryInstances,
-  type MemoryRecords,
-} from './memory-records.js';
+import { recordsOf, MemoryBookmarks, type MemoryRecords } from './memory-records.js';
 import { claimedOffset } from './claimed-offset.js';
 
 export interface MemoryOffsetsOptions {
   /**
    * Holds the offsets. Share one map between stores to simulate several processes or a restart; they then share
-   * bookmarks and controls too. Default: a new map.
+   * bookmarks too, and pipelines without a SQL store share their pause and holds. Default: a new map.
    */
   readonly storage?: Map<string, Offset>;
 }
@@ -36,11 +30,11 @@ export interface MemoryOffsetsOptions {
  * Stores offsets in memory, for tests. They are lost when the process exits. With `start: 'snapshot'` each new process delivers the
  * existing rows again; on Postgres, drop the slot first, or a pipeline with `deadLetters` resumes from its checkpoint.
  */
-export function memoryOffsets(options: MemoryOffsetsOptions = {}): OffsetStore & AsyncDisposable {
+export function memoryOffsets(options: MemoryOffsetsOptions = {}): PipelineOffsets & AsyncDisposable {
   return new MemoryOffsets(options.storage ?? new Map<string, Offset>());
 }
 
-class MemoryOffsets implements OffsetStore {
+class MemoryOffsets implements PipelineOffsets {
   readonly name = 'memory';
   readonly isVolatile = true;
   readonly bookmarks: BookmarkStore;
@@ -55,8 +49,8 @@ class MemoryOffsets implements OffsetStore {
     this.#records = recordsOf(storage);
     const run = <T>(pipeline: string, work: () => T): Promise<T> => this.#run(pipeline, work);
     this.bookmarks = new MemoryBookmarks(run, this.#records);
-    this.instances = new MemoryInstances(run, this.#records);
-    this.controls = new MemoryControls(run, this.#records);
+    this.instances = this.#records.state.instances(run);
+    this.controls = this.#records.state.controls(run);
   }
 
   load(pipeline: string): Promise<Offset | null> {
@@ -107,9 +101,9 @@ class MemoryOffsets implements OffsetStore {
 
   remove(pipeline: string): Promise<void> {
     return this.#run(pipeline, () => {
-      const { resetAt, replaced, bookmarks, controls, instances } = this.#records;
-      for (const map of [resetAt, replaced, bookmarks, controls, instances, this.#storage])
-        map.delete(pipeline);
+      const { resetAt, replaced, bookmarks, state } = this.#records;
+      state.remove(pipeline);
+      for (const map of [resetAt, replaced, bookmarks, this.#storage]) map.delete(pipeline);
     });
   }
 

@@ -1,11 +1,7 @@
 import {
-  NO_CONTROLS,
+  MemoryState,
   type Bookmark,
   type BookmarkStore,
-  type Controls,
-  type ControlStore,
-  type InstanceStore,
-  type InstanceReport,
   type Offset,
   type ReplacedOffset,
 } from '@strandline/core';
@@ -18,8 +14,7 @@ export interface MemoryRecords {
   readonly resetAt: Map<string, number>;
   readonly replaced: Map<string, ReplacedOffset>;
   readonly bookmarks: Map<string, Map<string, Bookmark>>;
-  readonly controls: Map<string, Controls>;
-  readonly instances: Map<string, Map<string, { readonly report: InstanceReport; readonly until: number }>>;
+  readonly state: MemoryState;
 }
 
 /** Keyed by the offset map, so that stores that share the map also share this data. */
@@ -33,8 +28,7 @@ export function recordsOf(storage: Map<string, Offset>): MemoryRecords {
     resetAt: new Map(),
     replaced: new Map(),
     bookmarks: new Map(),
-    controls: new Map(),
-    instances: new Map(),
+    state: new MemoryState(() => performance.now()),
   };
   recordsByStorage.set(storage, records);
   return records;
@@ -78,76 +72,5 @@ export class MemoryBookmarks implements BookmarkStore {
 
   #of(pipeline: string): Map<string, Bookmark> {
     return this.#all.get(pipeline) ?? new Map<string, Bookmark>();
-  }
-}
-
-export class MemoryControls implements ControlStore {
-  readonly #run: RunChecked;
-  readonly #all: MemoryRecords['controls'];
-
-  constructor(run: RunChecked, { controls }: MemoryRecords) {
-    this.#run = run;
-    this.#all = controls;
-  }
-
-  load(pipeline: string): Promise<Controls> {
-    return this.#run(pipeline, () => this.#of(pipeline));
-  }
-
-  newer(pipeline: string, revision: number): Promise<Controls | null> {
-    return this.#run(pipeline, () => {
-      const stored = this.#of(pipeline);
-      return stored.revision === revision ? null : stored;
-    });
-  }
-
-  change(
-    pipeline: string,
-    read: Controls,
-    { paused, held }: Pick<Controls, 'paused' | 'held'>,
-  ): Promise<Controls | null> {
-    return this.#run(pipeline, () => {
-      if (this.#of(pipeline).revision !== read.revision) return null;
-      const next = structuredClone({ revision: read.revision + 1, paused, held });
-      this.#all.set(pipeline, next);
-      return next;
-    });
-  }
-
-  #of(pipeline: string): Controls {
-    return this.#all.get(pipeline) ?? NO_CONTROLS;
-  }
-}
-
-export class MemoryInstances implements InstanceStore {
-  readonly #run: RunChecked;
-  readonly #all: MemoryRecords['instances'];
-
-  constructor(run: RunChecked, { instances }: MemoryRecords) {
-    this.#run = run;
-    this.#all = instances;
-  }
-
-  report(pipeline: string, report: InstanceReport, ttl: number): Promise<void> {
-    return this.#run(pipeline, () => {
-      const now = performance.now();
-      const others = [...(this.#all.get(pipeline) ?? [])].filter(([, { until }]) => until > now);
-      const mine = { report: structuredClone(report), until: now + ttl };
-      this.#all.set(pipeline, new Map([...others, [report.id, mine]]));
-    });
-  }
-
-  leave(pipeline: string, id: string): Promise<void> {
-    return this.#run(pipeline, () => {
-      this.#all.get(pipeline)?.delete(id);
-    });
-  }
-
-  list(pipeline: string): Promise<readonly InstanceReport[]> {
-    return this.#run(pipeline, () => {
-      const now = performance.now();
-      const all = [...(this.#all.get(pipeline)?.values() ?? [])];
-      return all.flatMap(({ report, until }) => (until > now ? [report] : []));
-    });
   }
 }

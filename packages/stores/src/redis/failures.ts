@@ -30,7 +30,7 @@ const rules: readonly Rule[] = [
     code: 'OFFSETS_AUTH',
     problem: (store) => `The user at ${store} lacks a permission that the offset store needs.`,
     remedy:
-      'Grant it: ACL SETUSER <user> ~<keyPrefix>:* +eval +evalsha +type +time +hgetall +hmget +hset +hsetnx +hdel +pexpireat +wait +scan +cluster|slots +cluster|info +info +@connection.',
+      'Grant it: ACL SETUSER <user> ~<keyPrefix>:* +eval +evalsha +type +time +hgetall +hmget +hset +hsetnx +hdel +wait +scan +cluster|slots +cluster|info +info +@connection.',
   },
   {
     pattern: /^DENIED\b/,

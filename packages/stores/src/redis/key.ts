@@ -1,7 +1,7 @@
 import { checkName } from '../offsets-error.js';
 
-/** Each pipeline has one key of each kind. */
-export type KeyKind = 'offset' | 'bookmarks' | 'instances' | 'controls';
+/** Each pipeline has one key of each kind. Only releases up to 0.7.0 write `controls`. */
+export type KeyKind = 'offset' | 'bookmarks' | 'controls';
 
 /**
  * The pipeline's name is the hash tag, so that a cluster puts all its keys in one slot. Braces in the name are

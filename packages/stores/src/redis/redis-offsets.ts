@@ -4,9 +4,8 @@ import {
   invariant,
   type BookmarkStore,
   type CommitResult,
-  type ControlStore,
   type Finding,
-  type InstanceStore,
+  type FormerControls,
   type Offset,
   type OffsetChange,
   type OffsetSeed,
@@ -19,6 +18,7 @@ import { factsOf } from './diagnose/facts.js';
 import { DURABILITY_CHECKS } from './diagnose/durability.js';
 import { AVAILABILITY_CHECKS } from './diagnose/availability.js';
 import { endpointOf } from './endpoint.js';
+import { formerControls } from './former-controls.js';
 import type { RedisOffsetsOptions, ValidOptions } from './options.js';
 import {
   decode,
@@ -29,15 +29,13 @@ import {
   type OffsetHash,
 } from './record.js';
 import { RedisBookmarks } from './redis-bookmarks.js';
-import { RedisControls } from './redis-controls.js';
-import { RedisInstances } from './redis-instances.js';
 import { claimScript, commitScript, fields, format, removeScript, replaceScript } from './scripts.js';
 import { validate } from './validate.js';
 
 /**
  * Stores offsets in Redis 7.0 or newer, or a compatible server, as one hash per pipeline. A Lua script checks the epoch
  * and revision and writes atomically, so neither a former owner nor a delayed command can move an offset back.
- * Bookmarks, process status and controls each have their own hash.
+ * Bookmarks have a hash of their own.
  *
  * The store connects on first use, and reconnects in the background. A call made while it is disconnected waits until
  * its own timeout, then fails.
@@ -52,8 +50,7 @@ export function redisOffsets(options: RedisOffsetsOptions): OffsetStore & AsyncD
 class RedisOffsets implements OffsetStore {
   readonly name: string;
   readonly bookmarks: BookmarkStore;
-  readonly instances: InstanceStore;
-  readonly controls: ControlStore;
+  readonly controls: FormerControls;
   readonly #calls: Calls;
   readonly #options: ValidOptions;
   /** Distinguishes this store's claims from those of other processes; see `claimScript`. */
@@ -65,8 +62,7 @@ class RedisOffsets implements OffsetStore {
     this.#calls = calls;
     this.#options = options;
     this.bookmarks = new RedisBookmarks(calls);
-    this.instances = new RedisInstances(calls, options.commandTimeout);
-    this.controls = new RedisControls(calls, options.commandTimeout);
+    this.controls = formerControls(calls);
   }
 
   async load(pipeline: string): Promise<Offset | null> {
@@ -155,7 +151,7 @@ class RedisOffsets implements OffsetStore {
   }
 
   async remove(pipeline: string): Promise<void> {
-    for (const kind of ['instances', 'controls', 'bookmarks', 'offset'] as const)
+    for (const kind of ['controls', 'bookmarks', 'offset'] as const)
       await this.#calls.run({ script: removeScript, key: this.#calls.keyOf(pipeline, kind), args: [] });
   }
 

@@ -1,8 +1,7 @@
-import type { Bookmark, InstanceReport, Offset } from '@strandline/core';
+import type { Bookmark, Offset } from '@strandline/core';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeBookmark, encodeBookmark } from '../../src/redis/redis-bookmarks.js';
-import { decodeReport, encodeReport } from '../../src/redis/redis-instances.js';
 import {
   decode,
   decodeReplaced,
@@ -98,25 +97,6 @@ describe('Redis records survive a round trip', () => {
       }),
     );
   });
-
-  it('a process report', () => {
-    const report: fc.Arbitrary<InstanceReport> = fc.record({
-      id: text,
-      host: text,
-      pid: fc.maxSafeNat(),
-      state: text,
-      epoch: fc.option(counter),
-      startedAt: text,
-      reportedAt: text,
-      details: fc.jsonValue({ noNullPrototype: true } as object),
-    });
-    fc.assert(
-      fc.property(report, (original) => {
-        const plain = JSON.parse(JSON.stringify(original)) as InstanceReport;
-        expect(decodeReport(encodeReport(original), 'key', 'redis')).toEqual(plain);
-      }),
-    );
-  });
 });
 
 describe('a damaged record', () => {
@@ -141,7 +121,6 @@ describe('a damaged record', () => {
         readOrCorrupt(() => decode({ ...hashOf(saved), [name]: bad }, 'key', 'redis'));
         readOrCorrupt(() => decodeReplaced({ format: '1', replaced: bad }, 'key', 'redis'));
         readOrCorrupt(() => decodeBookmark('name', bad ?? '', 'key', 'redis'));
-        readOrCorrupt(() => decodeReport(bad ?? '', 'key', 'redis'));
       }),
       { numRuns: 1_000 },
     );

@@ -1,19 +1,19 @@
-import type { Offset, OffsetStore } from '@strandline/core';
+import type { Offset, PipelineOffsets } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 
-type Change = (store: OffsetStore) => Promise<unknown>;
+type Change = (store: PipelineOffsets) => Promise<unknown>;
 
 /** An offset store that can go back in time, by repeating an earlier part of its changes on an empty one. */
 export class OffsetServer {
   /** Grows with each loss. */
   generation = 0;
   #storage = new Map<string, Offset>();
-  #current: OffsetStore = memoryOffsets({ storage: this.#storage });
+  #current: PipelineOffsets = memoryOffsets({ storage: this.#storage });
   #changes: Change[] = [];
   #replaced = new Map<string, Offset | undefined>();
 
   /** Its parts change with each loss, so a client must not keep them. */
-  store: OffsetStore = this.#recording();
+  store: PipelineOffsets = this.#recording();
 
   saved(pipeline: string): Offset | undefined {
     return this.#storage.get(pipeline);
@@ -48,9 +48,9 @@ export class OffsetServer {
     this.store = this.#recording();
   }
 
-  #recording(): OffsetStore {
+  #recording(): PipelineOffsets {
     const current = this.#current;
-    const record = <T>(change: (store: OffsetStore) => Promise<T>): Promise<T> => {
+    const record = <T>(change: (store: PipelineOffsets) => Promise<T>): Promise<T> => {
       this.#changes.push(change);
       return change(current);
     };

@@ -1,4 +1,4 @@
-import type { Logger, OffsetStore } from '@strandline/core';
+import type { Logger, PipelineOffsets } from '@strandline/core';
 import {
   completeSource,
   completeStore,
@@ -125,7 +125,7 @@ function partsOf(
   const { batch, hasLetters } = world.scenario.options;
   return {
     source: completeSource(new SimulatedSource(world, member)),
-    offsets: new SimulatedOffsets(world, member) as unknown as OffsetStore,
+    offsets: new SimulatedOffsets(world, member) as unknown as PipelineOffsets,
     deadLetters: hasLetters ? completeStore(simulatedLetters(world, member)) : undefined,
     handle: batch === 1 ? handlers.handle : handlers.handleBatch,
   };

@@ -6,7 +6,7 @@
  * within 10 s of the last fault, plus 4 s for each window of events in the log. In one schedule of ten, all keys fail for 20 s
  * instead, and no event may reach the dead-letter table.
  */
-import { StrandlineError, type Controls, type Offset, type OffsetStore } from '@strandline/core';
+import { StrandlineError, type Controls, type Offset, type PipelineOffsets } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import type { PipelineConfig } from '@strandline/delivery';
 import { MemoryDeadLetters } from '@strandline/test-kit/memory-dead-letters';
@@ -60,7 +60,7 @@ export class World {
   readonly groups: GroupOracle | null;
   /** Null unless keys wait for minutes. */
   readonly waits: WaitOracle | null;
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   readonly letters: MemoryDeadLetters;
   readonly unfinishedLetters = new UnfinishedWork();
   /** The handler calls that have not ended, in all processes. */

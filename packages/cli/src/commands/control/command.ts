@@ -5,7 +5,7 @@ import { hold, list, pause, release, resume, type AttributionOptions } from './a
 import { addRetryAll } from './retry-all.js';
 
 const HELP = `
-Pauses and holds survive restarts and takeovers. They are saved in the SQL store, or in the offset store if there is none.
+Pauses and holds survive restarts and takeovers. They are saved in the SQL store. While that is down, stop the processes to stop delivery.
 The owner applies a change within two seconds. Running handlers finish.
 
 Exit codes:

@@ -16,7 +16,7 @@ interface StatusOptions extends PipelineFlags {
 }
 
 const HELP = `
-Needs only access to the offset store and the source. It changes nothing, and the pipelines need not be running.
+Needs only access to the stores and the source. It changes nothing, and the pipelines need not be running.
 Unreachable servers are reported, and the rest is still shown. The owner updates its status about once a second.
 
 Exit codes:

@@ -1,7 +1,6 @@
 import { bytesText, durationText } from '@strandline/core';
 import {
   detailsOf,
-  LEFT_OUT,
   parkedKeysOf,
   rootCausesOf,
   type Instance,
@@ -250,12 +249,9 @@ function pruneRemedyOf(details: InstanceDetails | null): string[] {
   return remedy === undefined ? [] : printableLines(remedy);
 }
 
-/**
- * In an outage every key is slow and has a backlog, so these lists would only name its victims. While the SQL store is
- * away, the report has no names.
- */
+/** In an outage every key is slow and has a backlog, so these lists would only name its victims. */
 function busyKeys({ turns, hot, partial, outageError }: InstanceDetails): string[] {
-  if (outageError !== undefined || [...turns, ...hot].some(({ key }) => key === LEFT_OUT)) return [];
+  if (outageError !== undefined) return [];
   return [
     ...section('slowest', turns, ({ key, id, attempt, age, stuck }) => [
       key,

@@ -25,7 +25,7 @@ export interface Controls {
 /** The controls of a pipeline that was never paused or held. */
 export const NO_CONTROLS: Controls = Object.freeze({ revision: 0, paused: null, held: Object.freeze([]) });
 
-/** Stores the controls of pipelines. It throws the offset store's errors. */
+/** Stores the controls of pipelines. */
 export interface ControlStore {
   /** `NO_CONTROLS` when there are none. */
   load(pipeline: string): Promise<Controls>;
@@ -36,4 +36,12 @@ export interface ControlStore {
    * stored controls are no longer `read`.
    */
   change(pipeline: string, read: Controls, by: Pick<Controls, 'paused' | 'held'>): Promise<Controls | null>;
+}
+
+/** The controls that releases up to 0.7.0 left in an offset store. A pipeline's owner moves them to the SQL store. */
+export interface FormerControls {
+  /** `NO_CONTROLS` when there are none. */
+  load(pipeline: string): Promise<Controls>;
+  /** Deletes the controls, unless they have changed since they were `read`. */
+  remove(pipeline: string, read: Controls): Promise<void>;
 }

@@ -1,5 +1,5 @@
 import type { BookmarkStore } from './bookmarks.js';
-import type { ControlStore } from './controls.js';
+import type { ControlStore, FormerControls } from './controls.js';
 import type { Finding } from '../../findings/finding.js';
 import type { InstanceStore } from './instances.js';
 import type { Position, PositionRange } from '../../position.js';
@@ -57,8 +57,7 @@ export interface RegisteredPipeline {
 }
 
 /**
- * Stores one offset per pipeline, with its bookmarks, status reports and controls. Every implementation must
- * pass `offsetStoreSuite`.
+ * Stores one offset per pipeline, with its bookmarks. Every implementation must pass `offsetStoreSuite`.
  *
  * Throws `OFFSETS_UNAVAILABLE` (transient) if the store is unreachable or times out, `OFFSETS_CORRUPT` if its
  * contents cannot be read, and `OFFSETS_CONFIG` for invalid options.
@@ -101,8 +100,13 @@ export interface OffsetStore {
    */
   remove?(pipeline: string): Promise<void>;
   readonly bookmarks: BookmarkStore;
-  readonly instances: InstanceStore;
-  readonly controls: ControlStore;
+  /**
+   * Leave this and `controls` out of a new store, because a pipeline keeps both in its SQL store. Only a pipeline in a
+   * test, which has none, reports here.
+   */
+  readonly instances?: InstanceStore | undefined;
+  /** A pipeline with a SQL store moves the pause and holds that it finds here to that store. */
+  readonly controls?: ControlStore | FormerControls | undefined;
   /**
    * Throws if an offset could not be saved under the name, and changes nothing. A start calls it before the source creates
    * anything that would outlast a failed claim, such as a replication slot.
@@ -112,4 +116,10 @@ export interface OffsetStore {
   diagnose?(pipeline?: string): Promise<readonly Finding[]>;
   /** Idempotent. Commits in progress may fail. */
   close(): Promise<void>;
+}
+
+/** The offset store as a pipeline uses it: `controls` and `instances` lead to the SQL store, or to memory in a test. */
+export interface PipelineOffsets extends OffsetStore {
+  readonly instances: InstanceStore;
+  readonly controls: ControlStore;
 }

@@ -302,7 +302,10 @@ export interface DeadLetterStore {
   keyMappings?(): KeyMappingStore;
   /** With it, a write of the owner is also `fenced` once the database has lost one of that owner's earlier writes. */
   readonly checkpoints?: CheckpointStore;
-  /** Where the pipeline keeps its pause, holds and instance reports. Closed with this store. */
+  /**
+   * Where the pipeline keeps its pause, holds and instance reports. Closed with this store. A pipeline refuses a store
+   * without it, unless the offset store has `controls` and `instances`.
+   */
   state?(): StateStore;
   /** Opens an admin client for the same table. It has its own connections, and the caller closes it. */
   desk(): DeadLetterStoreClient;

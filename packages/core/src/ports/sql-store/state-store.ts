@@ -2,8 +2,8 @@ import type { Controls } from '../offsets/controls.js';
 import type { RenewingInstanceStore } from '../offsets/instances.js';
 
 /**
- * What the offset store's copy of the controls held when it was last merged. Older releases read and change only that
- * copy. Entries are named by digest.
+ * Says which entries of the offset store's former controls are already in this record, or were lifted. Processes of 0.7.0
+ * read and write it too. Entries are named by digest.
  */
 export interface MergePoint {
   /** The revision in the offset store. */
@@ -28,7 +28,10 @@ export interface StateStore {
    * privilege. With `create` it first tries to create them.
    */
   open(options: { readonly create: boolean }): Promise<Error | null>;
-  /** Null if the pipeline has no record. Returns `known` itself, without transferring it, if its revision is current. */
+  /**
+   * Null if the pipeline has no record, or the tables do not exist yet. Returns `known` itself, without transferring it, if
+   * its revision is current.
+   */
   loadControls(pipeline: string, known: ControlRecord | null): Promise<ControlRecord | null>;
   /** Does nothing if the pipeline has a record. */
   createControls(pipeline: string, record: ControlRecord): Promise<void>;

@@ -4,9 +4,7 @@ import {
   StrandlineError,
   type BookmarkStore,
   type CommitResult,
-  type ControlStore,
   type Finding,
-  type InstanceStore,
   type Offset,
   type OffsetChange,
   type OffsetSeed,
@@ -52,7 +50,7 @@ export interface PartitionCommits {
 /**
  * An offset store on top of the consumer group. The committed offset is the watermark, and the commit's metadata has
  * the completed set if it fits. The configured store has everything else: larger completed sets, epochs, replaced
- * offsets, bookmarks, controls and process reports. It also has a copy of the offset that is a few seconds old, so that
+ * offsets and bookmarks. It also has a copy of the offset that is a few seconds old, so that
  * a group whose offsets have expired (`offsets.retention.minutes`) is not mistaken for one that never ran.
  *
  * Owners are fenced twice: by their member epoch in the group, and by the store's epoch at each claim.
@@ -85,14 +83,6 @@ export class GroupOffsets implements OffsetStore {
 
   get bookmarks(): BookmarkStore {
     return this.#store.bookmarks;
-  }
-
-  get instances(): InstanceStore {
-    return this.#store.instances;
-  }
-
-  get controls(): ControlStore {
-    return this.#store.controls;
   }
 
   async load(pipeline: string): Promise<Offset | null> {

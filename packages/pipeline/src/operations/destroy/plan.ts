@@ -50,7 +50,7 @@ export async function planRemoval(
   reset?: Reset,
 ): Promise<PipelineResource[]> {
   const { name, signal, log } = context;
-  const { offsets, partitioned, source, environment } = config;
+  const { offsetStore: offsets, partitioned, source, environment } = config;
   // A SQL store that is derived from the source's URL belongs to this environment, even if its contents were copied
   // from another one. A reset then need not check the identities in the saved offsets.
   const isCertain = reset !== undefined && environment?.hasOwnStore === true;

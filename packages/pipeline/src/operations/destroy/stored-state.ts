@@ -1,5 +1,5 @@
 import type { OffsetStore, PipelineResource } from '@strandline/core';
-import { changeControls, type PipelineConfig } from '@strandline/delivery';
+import { loadFormer, removeFormer, type PipelineConfig } from '@strandline/delivery';
 import { listsOf, stopAwaiting } from '@strandline/recovery';
 
 /** The pipeline's rows in the SQL store, table by table. */
@@ -34,14 +34,13 @@ export async function offsetResource(
   const parts = new Set<string>();
   for (const name of names) {
     const bookmarks = await offsets.bookmarks.list(name);
-    const { revision, paused, held } = await offsets.controls.load(name);
+    const { revision, paused, held } = await loadFormer(offsets, name);
     // A store without `remove` always keeps an emptied record of the offset and of the controls.
     const erases = offsets.remove !== undefined;
     if ((await offsets.load(name)) !== null || (erases && (await offsets.replaced(name)) !== null))
       parts.add('offset');
     if (bookmarks.length > 0) parts.add(counted(bookmarks.length, 'bookmark'));
     if (paused !== null || held.length > 0 || (erases && revision > 0)) parts.add('pause and holds');
-    if ((await offsets.instances.list(name)).length > 0) parts.add('instance reports');
   }
   if (parts.size === 0) return null;
   return {
@@ -58,10 +57,7 @@ export async function offsetResource(
 async function empty(offsets: OffsetStore, name: string): Promise<void> {
   for (const bookmark of await offsets.bookmarks.list(name))
     await offsets.bookmarks.delete(name, bookmark.name);
-  for (const { id } of await offsets.instances.list(name)) await offsets.instances.leave(name, id);
-  await changeControls(offsets.controls, name, ({ paused, held }) =>
-    paused === null && held.length === 0 ? null : { paused: null, held: [] },
-  );
+  await removeFormer(offsets, name, await loadFormer(offsets, name));
   for (let offset = await offsets.load(name); offset !== null; offset = await offsets.load(name))
     await offsets.replace(name, offset, null);
 }

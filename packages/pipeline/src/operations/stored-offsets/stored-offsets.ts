@@ -91,7 +91,7 @@ export class StoredOffsets {
       );
     const watched = own === undefined ? [] : [own, ...replays];
     const mustBeUnused = async (waitUnless?: AbortSignal): Promise<void> => {
-      // An idle owner without a SQL store saves nothing, but it reports itself in the offset store.
+      // An idle owner in a test saves nothing, but it reports itself in the offset store.
       for (const one of names) await mustNotBeReported(store, one);
       enforce(
         await judge('remove', removalReaders(store, watched, waitUnless)),

@@ -5,7 +5,7 @@ import {
   type HeldKey,
   type InstanceReport,
   type Logger,
-  type OffsetStore,
+  type PipelineOffsets,
 } from '@strandline/core';
 import {
   editControls,
@@ -23,13 +23,12 @@ import { endSchema, startSchema, type ReplayRequest } from '../request/options.j
 /** The parts of a pipeline that a replay through the live handler coordinates with. */
 export interface ReplayHost {
   readonly name: string;
-  readonly offsets: OffsetStore;
+  readonly offsets: PipelineOffsets;
   /** The id under which this process reports. */
   readonly instance: string;
   sessions(): readonly Session[];
   /** Whether a process holds the source's lock. False if the source cannot tell. */
   isOwned(): Promise<boolean>;
-  mayStoreKeys(): Promise<boolean>;
   checkIdentity(dryRun: boolean): Promise<void>;
 }
 

@@ -7,7 +7,7 @@ import {
   type LogState,
   type Offset,
   type OffsetSeed,
-  type OffsetStore,
+  type PipelineOffsets,
 } from '@strandline/core';
 import {
   checkpointsOf,
@@ -46,7 +46,7 @@ export interface OpenReplayRequest {
    * Set for one partition of a replay. This store has the partition's live offset, of which `config.offsets` has only
    * an older copy.
    */
-  readonly liveOffsets?: OffsetStore;
+  readonly liveOffsets?: PipelineOffsets;
 }
 
 export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {

@@ -36,7 +36,6 @@ function commandsOf(key: string, replicas: boolean): readonly (readonly string[]
     ['hset', key, 'field', 'value'],
     ['hsetnx', key, 'field', 'value'],
     ['hdel', key, 'field'],
-    ['pexpireat', key, '1'],
     ['time'],
     ['scan', '0'],
     ...(replicas ? [['wait', '0', '0']] : []),

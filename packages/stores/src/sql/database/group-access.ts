@@ -51,6 +51,15 @@ export class GroupAccess {
     return this.#transactions.rows(sql, values).catch(this.#rethrow);
   }
 
+  /** Like `rows`, but there are none until the tables have been created. */
+  rowsIfCreated(sql: string, values: readonly Value[]): Promise<Result['rows']> {
+    return this.rows(sql, values).catch(async (error: unknown) => {
+      const isRefused = error instanceof LettersError && error.code === 'LETTERS_SCHEMA';
+      if (isRefused && (await this.migrate({ apply: false })).from === null) return [];
+      throw error;
+    });
+  }
+
   /** Reports pending migrations and, with `apply`, runs them. Without DDL rights it throws `LETTERS_SCHEMA` with the SQL. */
   migrate({ apply }: { readonly apply: boolean }): Promise<MigrationReport> {
     return (apply ? migrate : pendingMigrations)(this.#transactions, this.namespace, this.group);

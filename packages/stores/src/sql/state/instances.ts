@@ -86,7 +86,7 @@ export class SqlInstances implements RenewingInstanceStore {
   /** A lost connection looks like a dead process, so this waits until the process has had time to reconnect. */
   async list(pipeline: string): Promise<readonly InstanceReport[]> {
     for (;;) {
-      const rows = await this.#access.rows(
+      const rows = await this.#access.rowsIfCreated(
         `select report, expires_at, ${this.#facts} from ${this.#table} where pipeline_hash = ? and expires_at > ${this.#now}`,
         [hashOf(pipeline)],
       );

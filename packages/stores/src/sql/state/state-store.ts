@@ -46,7 +46,7 @@ export class SqlState implements StateStore {
   }
 
   async loadControls(pipeline: string, known: ControlRecord | null): Promise<ControlRecord | null> {
-    const [row] = await this.#access.rows(
+    const [row] = await this.#access.rowsIfCreated(
       `select revision, case when revision <> ? then controls end as controls from ${this.#table} where pipeline_hash = ?`,
       [known?.revision ?? -1, hashOf(pipeline)],
     );

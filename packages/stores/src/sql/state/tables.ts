@@ -6,8 +6,8 @@ export const STATE_GROUP: FeatureGroup = {
   /** The tables for the pause, holds and status reports exist or can be created. */
   name: 'state',
   lock: 'strandline state',
-  why: 'Without these tables, pause, holds and process status stay in the offset store, including keys and error messages.',
-  isRequired: false,
+  why: 'These tables keep the pause, the holds and the status of each process. The pipeline does not start without them.',
+  isRequired: true,
   tables: [{ name: 'instances' }, { name: 'controls' }],
   migrations: (namespace: Namespace): readonly Migration[] => [
     createTables(STATE_GROUP, namespace, ddlOf(namespace)),

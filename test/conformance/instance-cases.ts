@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import type { InstanceReport } from '@strandline/core';
-import { waitUntil } from '../wait.js';
-import { closing } from '../case.js';
-import { oddNames, seed, type Each } from './fixtures.js';
+import { waitUntil } from '../../packages/conformance/src/wait.js';
+import { closing } from '../../packages/conformance/src/case.js';
+import { oddNames, seed } from '../../packages/conformance/src/offset-store/fixtures.js';
+import type { Each } from './state-suite.js';
 
 function report(id: string, overrides: Partial<InstanceReport> = {}): InstanceReport {
   return {

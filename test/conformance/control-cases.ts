@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { NO_CONTROLS, type Controls, type HeldKey, type Order } from '@strandline/core';
-import { assertOrder } from '../assertions.js';
-import { closing } from '../case.js';
-import { next, oddNames, seed, type Each } from './fixtures.js';
+import { assertOrder } from '../../packages/conformance/src/assertions.js';
+import { closing } from '../../packages/conformance/src/case.js';
+import { next, oddNames, seed } from '../../packages/conformance/src/offset-store/fixtures.js';
+import type { Each } from './state-suite.js';
 
 const command: Order = { by: 'ann@shop-1', at: '2026-01-02T03:04:05.678Z', note: 'the bank has called' };
 
