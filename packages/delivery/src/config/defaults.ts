@@ -9,7 +9,7 @@ export function withDefaults<Given extends Options>(options: Given): Given {
   const deadLetters = given ?? (needsStore(source) ? databaseOf(source)?.store('own') : undefined);
   if (deadLetters === undefined) return options;
   // Without a table, a replay could not read the payloads.
-  const hasHistory = 'outbox' in Object(source) && 'history' in Object(deadLetters);
+  const hasHistory = 'outbox' in Object(source) && Reflect.get(Object(deadLetters), 'history') !== undefined;
   const implied = { deadLetters, onUndeliverable: 'park', ...(hasHistory && { history: {} }) };
   const missing = Object.entries(implied).filter(([name]) => Reflect.get(options, name) === undefined);
   // The options may be an instance of a class, whose `handle` a spread would lose.
