@@ -109,7 +109,7 @@ describe('on three Galera nodes that share GTIDs and a server id', { timeout: 30
     return () => Promise.all([haproxy, cluster].map((part) => part[Symbol.asyncDispose]()));
   }, 300_000);
 
-  describe('without a history', () => {
+  describe('without onGap', () => {
     test('a lagging node is waited for, and the move is unproven', async () => {
       await using app = await InitProject.create(nodes.a);
       await app.deliver(1);

@@ -1,7 +1,6 @@
 import { problemsOf } from '@strandline/pipeline';
 import { HORIZON_SCHEDULE } from '@strandline/recovery';
 import { waitUntil } from '@strandline/test-kit';
-import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { IdJoin } from '../../../packages/recovery/src/support/id-join.js';
 import { HorizonAdvance } from '../../../packages/recovery/src/verify/advance-horizon.js';
@@ -84,20 +83,7 @@ describe('a migration', () => {
   });
 
   test('does not wait while a first start lists the existing rows', async () => {
-    class WithHistory extends Deployment {
-      override define(): Pipeline {
-        return definePipeline({
-          name: this.name,
-          source: postgres(this.options),
-          offsets: memoryOffsets({ storage: this.storage }),
-          deadLetters: deadLetters({ postgres: { url: this.admin } }),
-          history: {},
-          log: this.log,
-          handle: () => undefined,
-        });
-      }
-    }
-    await using app = new WithHistory();
+    await using app = new Deployment();
     await app.install(host.server, `create table outbox (id int unique, key text, payload text); ${LOAD}`);
     const migrated = duringScan(() => app.sql(atOnce('alter table outbox add note text')));
     await app.start();

@@ -31,7 +31,6 @@ class Site extends Deployment {
       source: this.#watched(postgres(this.options)),
       offsets: memoryOffsets({ storage: this.storage }),
       deadLetters: deadLetters({ postgres: { url: this.admin } }),
-      history: {},
       onGap: this.onGap,
       log: this.log,
       handle: (event) => this.events.push(event),

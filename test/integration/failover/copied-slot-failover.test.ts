@@ -22,7 +22,6 @@ class RepairingDeployment extends Deployment {
       source: postgres(this.options),
       offsets: memoryOffsets({ storage: this.storage }),
       deadLetters: deadLetters({ postgres: { url: this.storeUrl ?? this.admin } }),
-      history: {},
       onGap: 'repair',
       // This also shortens the 20 s after which idle progress is confirmed.
       commitInterval: 5,
@@ -128,7 +127,7 @@ class Site implements AsyncDisposable {
 }
 
 describe.each(['14', '16', '17', '18'])('on Postgres %s', (version) => {
-  test('a copied slot that omits unread rows stops a pipeline without a history', async () => {
+  test('a copied slot that omits unread rows stops a pipeline without onGap', async () => {
     await using site = await Site.start(version);
     const { app } = site;
     await site.promote(await site.leaveUnread());
@@ -194,20 +193,23 @@ test('a copied slot that is consistent before the offset continues, although it 
 test.each([
   ['every row that is still in the table', [1, 1, 2, 3, 4]],
   ['offsets set earliest', [1, 4]],
-])('a lost offset does not resume at a copied slot that omits rows, until told: %s', async (choice, ids) => {
-  await using site = await Site.start('16');
-  const { app } = site;
-  await site.promote(await site.leaveUnread());
-  app.storage.clear();
-  await app.sql(row(4));
-  await app.start();
-  const error = await app.failure('PG_OFFSET_MISSING');
-  if (choice === 'offsets set earliest') {
-    await app.define().offset.set('earliest');
+])(
+  'without an offset and a checkpoint it does not resume at a copied slot that omits rows, until told: %s',
+  async (choice, ids) => {
+    await using site = await Site.start('16');
+    const { app } = site;
+    await site.promote(await site.leaveUnread());
+    await app.loseState();
+    await app.sql(row(4));
     await app.start();
-  } else await app.follow(error, choice);
-  await app.delivers(...ids);
-});
+    const error = await app.failure('PG_OFFSET_MISSING');
+    if (choice === 'offsets set earliest') {
+      await app.define().offset.set('earliest');
+      await app.start();
+    } else await app.follow(error, choice);
+    await app.delivers(...ids);
+  },
+);
 
 test('the check needs no free slot', async () => {
   await using site = await Site.start('16');

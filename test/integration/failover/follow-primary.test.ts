@@ -1,7 +1,7 @@
 import type { DeadLetterStore, Offset, OutboxEvent, Source } from '@strandline/core';
 import { problemsOf } from '@strandline/pipeline';
 import { startMariadb, startMysql, startReplica, withConnection } from '@strandline/servers';
-import { TcpProxy, TestLog, waitUntil } from '@strandline/test-kit';
+import { offsetName, TcpProxy, testDatabase, TestLog, waitUntil } from '@strandline/test-kit';
 import mysql2, { type RowDataPacket } from 'mysql2/promise';
 import pg from 'pg';
 import {
@@ -25,7 +25,7 @@ const inShop = (url: string): string => Object.assign(new URL(url), { pathname: 
 
 const sourceAt = (url: string): Source =>
   url.startsWith('postgres')
-    ? postgres({ url, outbox: OUTBOX })
+    ? postgres({ url, outbox: OUTBOX, slot: `strandline_${url.split('/').at(-1) ?? ''}` })
     : mysql({ url, outbox: OUTBOX, start: 'now', undecidedXa: 'ignore' });
 const storeAt = (url: string): DeadLetterStore =>
   deadLetters(url.startsWith('postgres') ? { postgres: { url } } : { mysql: { url } });
@@ -63,9 +63,8 @@ class Service implements AsyncDisposable {
       source: sourceAt(url),
       offsets: memoryOffsets({ storage: this.#storage }),
       retry: { attempts: 1 },
-      ...(writes
-        ? { deadLetters: storeAt(this.storeUrl), history: { retention: '1d' }, handle: await this.#inbox() }
-        : { handle: () => undefined }),
+      deadLetters: storeAt(this.storeUrl),
+      handle: writes ? await this.#inbox() : () => undefined,
     });
     await pipeline.start();
     pipeline.finished.catch((error: unknown) => (this.#failure = error as Error));
@@ -100,7 +99,7 @@ class Service implements AsyncDisposable {
     const store = storeAt(url);
     await using _ = { [Symbol.asyncDispose]: () => store.close() };
     await this.until('the checkpoint is on that server', async () => {
-      const saved = this.#storage.get(this.name);
+      const saved = this.#storage.get(offsetName(this.#storage.keys(), this.name));
       const owner = await store.checkpoints?.load(this.name);
       return owner?.epoch === saved?.epoch && this.processes.every((one) => one.status().unsettled === 0);
     });
@@ -160,7 +159,8 @@ test.each([
       Object.assign(new URL(url), { username: 'app', password: 'app' }).href;
     await using address = await TcpProxy.start(asApp(before));
     await replica.catchUp();
-    await using onReplica = new Service('reports', asApp(after));
+    await using elsewhere = await testDatabase();
+    await using onReplica = new Service('reports', asApp(after), '', elsewhere.url);
     await onReplica.start(false);
     await using service = new Service('orders', address.url);
     await service.start();
@@ -203,8 +203,11 @@ test('postgres: every connection follows an address or a list of hosts while the
     Object.assign(new URL(server.url), { pathname }).href;
   // A copy of the files has the slots, as a synchronized standby does.
   for (const name of names) {
-    await using first = new Service(name, on(primary, name));
-    await first.start(false);
+    await query(
+      on(primary, name),
+      `create publication strandline_${name} for table outbox with (publish = 'insert')`,
+      `select pg_create_logical_replication_slot('strandline_${name}', 'pgoutput')`,
+    );
   }
   await primary.stop();
   cluster.copyAsStandby('primary', 'standby');

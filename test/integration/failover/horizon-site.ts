@@ -103,7 +103,6 @@ export class Site extends Deployment {
       source: postgres(this.options),
       offsets: memoryOffsets({ storage: this.storage }),
       deadLetters: deadLetters({ postgres: { url: this.admin } }),
-      history: {},
       commitInterval: 10,
       onGap: 'repair',
       log: this.log,

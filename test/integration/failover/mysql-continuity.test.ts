@@ -61,11 +61,12 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
   test.each([
     ['now', 'set'],
     ['snapshot', 'reset'],
-  ] as const)('a lost offset is not a first start (--start %s)', async (start, command) => {
+  ] as const)('a lost offset and SQL store are not a first start (--start %s)', async (start, command) => {
     await using app = await InitProject.create(await stock(kind), undefined, '--start', start);
     await app.deliver(1);
     await app.insert(2);
     app.loseOffset();
+    await app.loseStore();
     await app.start();
     await app.follow(await app.failure('MYSQL_OFFSET_MISSING'), command);
     await app.delivered(1, 1, 2);

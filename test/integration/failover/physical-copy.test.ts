@@ -46,7 +46,7 @@ async function serversOf(kind: DatabaseKind): Promise<Servers> {
 }
 
 /** The short config with the restricted role, for the database `shop` behind an administrator's URL. */
-function deployment(serverUrl: string, redisUrl: string, defaults = '0.7') {
+function deployment(serverUrl: string, redisUrl: string) {
   const folder = disposed(new CommandFolder());
   const admin = Object.assign(new URL(serverUrl), { pathname: 'shop' }).href;
   const role = Object.assign(new URL(admin), { username: 'strandline', password: 'secret' }).href;
@@ -57,7 +57,7 @@ function deployment(serverUrl: string, redisUrl: string, defaults = '0.7') {
       folder.file(CONFIG),
       `import { appendFileSync } from 'node:fs';
       import { definePipeline, env, ${source}, redisOffsets } from 'strandline';
-      export default definePipeline({ name: 'orders', defaults: '${defaults}', onGap: 'repair',
+      export default definePipeline({ name: 'orders', onGap: 'repair',
         source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
         offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${keyPrefix}' }),
         handle: ({ payload }) => appendFileSync('handled.txt', payload.n + ' ') });`,
@@ -118,7 +118,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     await live.delivers(1);
     await stop(first);
     const copyUrl = await servers.copy();
-    const at = (url: string, defaults?: string) => deployment(url, redis.url, defaults);
+    const at = (url: string) => deployment(url, redis.url);
     return { live, owner: await live.run(), proxy, at, copyUrl, directUrl: servers.url };
   }
 
@@ -289,14 +289,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     await owner.says('lost ownership');
     expect(successor.child.exitCode).toBeNull();
     expect(successor.stderr).not.toContain('keyPrefix');
-  });
-
-  test("a copy with defaults: '0.6' is warned, and takes the offset", async () => {
-    const { at, copyUrl } = await copied();
-    const staging = at(copyUrl, '0.6');
-    const command = await staging.run();
-    await staging.delivers(11);
-    expect(command.stderr).toContain('keyPrefix');
   });
 });
 

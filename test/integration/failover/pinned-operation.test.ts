@@ -41,7 +41,6 @@ test.each([
     const define = () =>
       definePipeline({
         name: 'orders',
-        defaults: '0.6',
         source,
         offsets: memoryOffsets({ storage }),
         log: new TestLog(),

@@ -63,6 +63,7 @@ describe('a change that keeps a row out of the stream', () => {
       server,
       `${PLAIN}; alter table outbox add primary key (id), add created_at timestamptz default now()`,
     );
+    app.settings = { history: { payloads: true } };
     await app.sql(`grant delete on outbox to ${app.name}`);
     const keptByPruning = async (patience: number): Promise<unknown[]> => {
       await using pruner = app.define();
@@ -172,8 +173,10 @@ describe('a change that keeps a row out of the stream', () => {
     const stopAsReleased = async (): Promise<void> => {
       await app.stop();
       const released = /^(source|system|database|slot|timeline|publication|membership|table|tableOid)$/;
-      const fields = Object.entries(app.offset.identity).filter(([name]) => released.test(name));
-      app.storage.set(app.name, { ...app.offset, identity: Object.fromEntries(fields) });
+      const { offset } = app;
+      const fields = Object.entries(offset.identity).filter(([name]) => released.test(name));
+      await app.loseState();
+      app.storage.set(app.name, { ...offset, identity: Object.fromEntries(fields) });
     };
     await app.start();
     await stopAsReleased();
@@ -183,7 +186,7 @@ describe('a change that keeps a row out of the stream', () => {
     await app.sql(...GAP);
     await app.start();
     await app.failure('PG_PUBLICATION_CHANGED');
-    app.storage.clear();
+    await app.loseState();
     await app.start();
     await app.failure('PG_PUBLICATION_CHANGED');
   });
@@ -373,11 +376,10 @@ describe('the slot', () => {
     await app.delivers(...ids);
   });
 
-  test('stands in for a lost offset; losing both is reported', async () => {
+  test('stands in for a lost offset and SQL store; losing all is reported', async () => {
     await using app = await Deployment.create(server);
     await app.startWithRow();
-    await app.stop();
-    app.storage.clear();
+    await app.loseState();
     await app.sql(row(2));
     await app.start();
     await app.delivers(1, 2);
@@ -388,11 +390,11 @@ describe('the slot', () => {
     });
     expect(app.log.has('no offset and no slot')).toBe(false);
     await app.dropSlot();
-    app.storage.clear();
+    await app.loseState();
     await app.start({ create: false });
     await app.failure('PG_SLOT_MISSING');
     await app.start({ create: true });
-    // Without a SQL store this is indistinguishable from a first start, which is no reason for a warning.
+    // Without the SQL store this is indistinguishable from a first start, which is no reason for a warning.
     expect(app.log.lines.filter(({ message }) => message.includes('no offset and no slot'))).toMatchObject([
       { level: 'info' },
     ]);

@@ -139,7 +139,7 @@ describe('a failover of Postgres 14 to a standby that is behind', () => {
   });
 
   test('an older watermark does not hide them either', async () => {
-    stopped.storage.set(stopped.name, { ...stopped.offset, watermark: early.watermark, completed: [] });
+    stopped.storage.set(stopped.offsetName, { ...stopped.offset, watermark: early.watermark, completed: [] });
     await stopped.start();
     expect((await stopped.failure('PG_TIMELINE')).message).toContain('up to 80 in public.outbox');
   });

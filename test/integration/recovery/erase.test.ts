@@ -4,6 +4,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { PIPELINE } from '../../upgrade/fixtures.js';
 import { ageHistory, deliver, untilExpired } from '../../upgrade/generate/stage.js';
 import { OUTBOX_DDL, RecoveryPipeline, untilParked } from '../../upgrade/recovery-pipeline.js';
+import { withoutHistory } from '../shared/history-stage.js';
 import { gate } from '../shared/inbox-database.js';
 import { ownDatabases } from '../shared/own-databases.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
@@ -234,7 +235,11 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await expect(erase(shop, 'd')).rejects.toMatchObject(refusal('the event 4'));
     await running.stop();
 
-    await deliver(other, { 5: 'e' }, { name: 'plain', history: undefined as never });
+    await deliver(
+      other,
+      { 5: 'e' },
+      { name: 'plain', deadLetters: withoutHistory(other.store()), history: undefined as never },
+    );
     await expect(erase(shop, 'a')).rejects.toMatchObject(
       refusal('plain cannot be checked: it records no history'),
     );

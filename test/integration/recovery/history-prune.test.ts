@@ -109,17 +109,19 @@ test('a running replay keeps its rows beyond the retention', async () => {
   expect((await prune(pipeline)).figures.rowsDeleted).toBe(1);
 });
 
-test("a pipeline without a history keeps the rows that another pipeline's history needs", async () => {
+test("a pipeline whose history has the payloads keeps the rows that another pipeline's history needs", async () => {
   await using stage = await HistoryStage.create('postgres');
   const name = `${stage.name}_other`;
   await stage.start();
-  const other = await stage.start({ name, history: undefined });
+  const other = await stage.start({ name, history: { payloads: true } });
   const ids = await stage.insert('a');
   await waitUntil('both have handled it', () => stage.handled.length === 2);
   expect((await prune(other)).figures.rowsDeleted).toBe(0);
 
   skipAhead(8 * DAY);
-  const { figures } = await prune(stage.define({ name, history: undefined, deadLetters: undefined }));
+  const { figures } = await prune(
+    stage.define({ name, history: { payloads: true }, deadLetters: undefined }),
+  );
   expect(figures.heldBack).toMatchObject([{ who: `pipeline ${stage.name}` }]);
   expect(await stage.outbox.idsAbove('0')).toEqual(ids);
   expect((await prune(other)).figures.rowsDeleted).toBe(1);

@@ -59,7 +59,7 @@ describe.each(sourceKinds)('the coverage of the history on %s', (kind) => {
     await using stage = await HistoryStage.create(kind);
     const before = [...(await stage.deliver(['a'])), ...(await stage.deliver(['a']))];
     expect(await stage.replayedIds(EARLIEST)).toEqual(before);
-    await stage.deliver(['a'], { history: undefined });
+    await stage.deliver(['a'], stage.unrecorded);
     const after = await stage.deliver(['a']);
 
     await stage.expectRefusal(EARLIEST, /events between/);
@@ -98,7 +98,7 @@ describe.each(sourceKinds)('the coverage of the history on %s', (kind) => {
 test('moving the offset forward leaves a gap, which moving it back fills', async () => {
   await using stage = await HistoryStage.create('mysql');
   const first = await stage.deliver(['a']);
-  const start = stage.storage.get(stage.name)?.watermark ?? '';
+  const start = stage.savedOffset(stage.name)?.watermark ?? '';
   const skipped = await stage.insert('a');
   await stage.define().offset.set('now');
   const second = await stage.deliver(['a']);
@@ -111,7 +111,7 @@ test('moving the offset forward leaves a gap, which moving it back fills', async
 
 test('a history that was turned on later refuses earlier times, and serves the times that it has', async () => {
   await using stage = await HistoryStage.create('postgres');
-  await stage.deliver(['a'], { history: undefined });
+  await stage.deliver(['a'], stage.unrecorded);
   const ids = [
     ...(await stage.deliver(['a'])),
     ...(await stage.deliver(['a'])),
@@ -155,7 +155,7 @@ test('while the store is unreachable handlers go on, the offset waits, and nothi
     'a commit has failed',
     () => pipeline.totals().commits.failed > 0 && stage.handled.length >= 20,
   );
-  const { watermark = '' } = stage.storage.get(stage.name) ?? {};
+  const { watermark = '' } = stage.savedOffset(stage.name) ?? {};
   expect(stage.outbox.comparePlaces(watermark, stage.handled[0]?.position ?? '')).toBeLessThan(0);
   expect(stage.handled.length).toBeLessThan(100);
 
@@ -186,7 +186,7 @@ test.each(sourceKinds)(
       });
       await waitUntil(
         'the offset has passed it',
-        () => log.compare(stage.storage.get(stage.name)?.watermark ?? '', log.head) >= 0,
+        () => log.compare(stage.savedOffset(stage.name)?.watermark ?? '', log.head) >= 0,
       );
     }
     expect(await state()).toEqual(recorded);

@@ -355,8 +355,8 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
     await app.sql("insert into outbox (id, payload) values (20, 'p')");
     expect(await refusal(app)).toMatch(/refused\. 1 of the missing rows cannot be turned into events/);
 
-    app.dropDefaults();
-    app.edit(/ {2}history:.*\n/, '');
+    // As a user's own store, which need not support a history.
+    app.edit(/deadLetters: (.*),\n/, 'deadLetters: Object.assign($1, { history: undefined }),\n');
     expect(await refusal(app)).toMatch(/refused\. .*keeps no history/);
     expect(app.handled()).toEqual(['1']);
   });

@@ -196,7 +196,7 @@ describe('opening a log reader', () => {
     await insertRows(app.db.pool, rowsOf('a', 'b'));
     await untilSaved(app, pipeline, 2);
     const { position = '' } = app.handled[0] ?? {};
-    const { identity = {} } = app.storage.get('app') ?? {};
+    const { identity = {} } = app.savedOffset('app') ?? {};
     const { rows } = await app.db.pool.query<{ lsn: string }>('SELECT pg_current_wal_lsn()::text AS lsn');
     await app.db.waitFor(
       'it is released',
@@ -214,7 +214,7 @@ describe('opening a log reader', () => {
   test('refuses every earlier start if there is no slot', async () => {
     await using app = await App.create();
     await app.stop(await app.start());
-    const { identity = {}, watermark = '' } = app.storage.get('app') ?? {};
+    const { identity = {}, watermark = '' } = app.savedOffset('app') ?? {};
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
     for (const from of [
       'earliest',
@@ -230,7 +230,7 @@ describe('opening a log reader', () => {
     const pipeline = await app.start({ ...RETENTION, start: 'snapshot' });
     await untilSaved(app, pipeline, 1);
     const { position = '' } = app.handled[0] ?? {};
-    const { identity = {} } = app.storage.get('app') ?? {};
+    const { identity = {} } = app.savedOffset('app') ?? {};
     const error = await refusal(app, { after: position, identity });
     expect(error).toMatchObject({ code: 'PG_HISTORY_GONE' });
   });
@@ -274,7 +274,7 @@ describe('opening a log reader', () => {
     expect((await app.db.pool.query('SELECT FROM pg_publication')).rowCount).toBe(0);
     await app.start();
     expect(await refusal(app, { time: 'yesterday' })).toMatchObject({ code: 'PG_POSITION' });
-    const { identity = {}, watermark = '' } = app.storage.get('app') ?? {};
+    const { identity = {}, watermark = '' } = app.savedOffset('app') ?? {};
     for (const field of ['system', 'database', 'slot'])
       expect(
         await refusal(app, { after: watermark, identity: { ...identity, [field]: 'another' } }),

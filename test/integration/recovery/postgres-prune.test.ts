@@ -55,7 +55,7 @@ describe('pruning on Postgres', () => {
     const fast = await stage.start('fast', { keep: 0, ...CONTINUOUSLY });
     await untilHeldBackBy(fast, 'pipeline reading');
 
-    const { identity, ...rest } = stage.storage.get('fast') ?? expect.fail('There is no offset.');
+    const { identity, ...rest } = stage.savedOffset('fast') ?? expect.fail('There is no offset.');
     const old = Object.fromEntries(Object.entries(identity).filter(([name]) => !name.startsWith('table')));
     stage.storage.set('old', { ...rest, identity: old });
     release();

@@ -5,7 +5,7 @@ import { CliShop } from '../shared/cli-shop.js';
 test('strandline prune tells how much would go, deletes what all have settled, and names who has not', async () => {
   await using outbox = await PostgresTestOutbox.create();
   await outbox.db.pool.query(`grant delete on outbox to ${readerOf(outbox.db.name)}`);
-  await using shop = new CliShop(outbox, 'handle() {}');
+  await using shop = new CliShop(outbox, 'history: { payloads: true }, handle() {}');
   const { folder } = shop;
   const asks = async (
     ...args: string[]
@@ -36,7 +36,10 @@ test('strandline prune tells how much would go, deletes what all have settled, a
 test('a row that remains is a problem in strandline status, and makes strandline prune exit with 1', async () => {
   await using outbox = await PostgresTestOutbox.create();
   await outbox.db.pool.query(`grant delete on outbox to ${readerOf(outbox.db.name)}`);
-  await using shop = new CliShop(outbox, "prune: { keep: 0, every: '1h' }, handle() {}");
+  await using shop = new CliShop(
+    outbox,
+    "history: { payloads: true }, prune: { keep: 0, every: '1h' }, handle() {}",
+  );
   const { folder } = shop;
   const [kept] = await outbox.insert([{ key: 'kept' }, { key: 'b' }]);
   await outbox.db.pool.query(`create table disputes (id bigint references outbox);

@@ -3,8 +3,6 @@ import { fileOffsets, type PruneReport } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { OUTBOX_COLUMNS, Services, type Service } from '../shared/init-services.js';
 
-const HISTORY = /^ {2}history: .*$/m;
-
 /** A service that may prune, and whose own history needs no rows. */
 async function pruning(shop: Services, tables?: string[]): Promise<Service> {
   const service = await shop.add(tables && { tables });
@@ -44,9 +42,11 @@ const ownersOf = (shop: Services): string => `${shop.store}.strandline_letter_ow
 
 /** Leaves the store as version 0.2.0 does without a history. */
 async function runAsOlderRelease(shop: Services, service: Service): Promise<void> {
-  service.dropDefaults();
-  service.edit(HISTORY, '');
+  if (shop.kind === 'postgres') service.edit('postgres({', `$& slot: 'strandline_${service.name}',`);
   await (await service.start()).stop();
+  await shop.db.run(
+    `delete from ${shop.store}.strandline_history_owners where pipeline_name = '${service.name}'`,
+  );
   await shop.db.run(`update ${ownersOf(shop)} set watermark = '0' where pipeline_name = '${service.name}'`);
   // Its set-up did not ask pruners to wait.
   await shop.db.run(`delete from ${shop.store}.strandline_id_lists where list_name like 'awaited:%'`);
@@ -57,8 +57,7 @@ describe.each(sourceKinds)('pruning with a shared SQL store on %s', (kind) => {
     await using shop = await Services.create(kind);
     const mails = await pruning(shop);
     const billing = await shop.add();
-    billing.dropDefaults();
-    billing.edit(HISTORY, '');
+    billing.edit('payloads: false', 'payloads: true');
     await (await billing.start()).stop();
     await shop.insert([1, 2]);
     await mails.untilHandled(2);

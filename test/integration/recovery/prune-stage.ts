@@ -43,6 +43,8 @@ export class PruneStage extends Stage<[name: string, prune?: PruneOptions, start
       source: this.#source(name, start),
       ...this.shared,
       commitInterval: 20,
+      // Without the payloads, the history would keep every row for its retention.
+      history: { payloads: true },
       ...(prune === undefined ? {} : { prune }),
       handle: async (event) => {
         await this.#holds.get(name);

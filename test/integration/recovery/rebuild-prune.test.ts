@@ -86,7 +86,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
       // It can read neither the holds nor the offset of the rebuild.
       const other = await stage.start({
         name: `${stage.name}_other`,
-        history: undefined,
+        history: { payloads: true },
         offsets: memoryOffsets(),
       });
       await failRebuild(stage, request);

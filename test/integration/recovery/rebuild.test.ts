@@ -241,7 +241,7 @@ test('what would stop a rebuild is found before the hook runs', async () => {
   expect(projection(app, 'a')).toEqual([1, 2]);
 });
 
-test('without onPartialReplay, a partial replay still calls the hook, and warns', async () => {
+test("with onPartialReplay: 'warn', a partial replay calls the hook, and warns", async () => {
   await using app = await project('postgres');
   app.edit("onPartialReplay: 'refuse'", "onPartialReplay: 'warn'");
   const owner = await app.start();

@@ -15,7 +15,8 @@ class Shop extends CliShop {
   constructor(outbox: TestOutbox) {
     super(
       outbox,
-      `async handle({ id, key }, { replay }) {
+      `onFailure: 'halt',
+      async handle({ id, key }, { replay }) {
         if (!replay && key === 'anchor') throw new PermanentError('anchor');
         while (replay && key === 'k1' && existsSync('held')) await sleep(10);
         appendFileSync(replay ? 'replayed' : 'handled', key + ' ' + id + '\\n');

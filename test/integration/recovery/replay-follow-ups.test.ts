@@ -75,7 +75,6 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
     };
     const pipeline = await pipelines.start(handlerOf(database, write) as never, {
       deadLetters: deadLetters({ postgres: { url: database.url } }),
-      history: {},
       onMistake: 'warn',
       onReplayStart: () => undefined,
       ...(options as Pick<PipelineOptions, 'batch'>),
@@ -113,7 +112,6 @@ test('a rebuild stops at a follow-up event, and finishes once the call is guarde
     if (!(isGuarded && replay)) await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
   };
   const pipeline = await pipelines.start(database.handler(counting(write)), {
-    history: {},
     deadLetters: deadLetters({ postgres: { url: database.url } }),
     onReplayStart: () => undefined,
   });

@@ -18,7 +18,6 @@ test.each(sourceKinds)('%s: each rebuild through an inbox applies every event on
   };
   const pipeline = await pipelines.start(handle, {
     deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
-    history: {},
     onReplayStart: () => database.run('delete from counters'),
   });
   await pipeline.bookmark('start');
@@ -59,7 +58,6 @@ test.each(sourceKinds)('%s: a rebuild applies the events of a named inbox again,
     database.handler(increment(kind === 'postgres'), { name: 'counters' }),
     {
       deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
-      history: {},
       onReplayStart: () => database.run('delete from counters'),
     },
   );
@@ -97,7 +95,6 @@ test.each([
     };
     const pipeline = await pipelines.start(handle, {
       deadLetters: deadLetters({ postgres: { url: database.url } }),
-      history: {},
       onReplayStart: () => database.run('delete from counters'),
     });
     const [, last = ''] = await outbox.insert([{ key: 'a' }, { key: 'a' }]);
@@ -160,7 +157,6 @@ test.each(sourceKinds)(
     };
     const pipeline = await pipelines.start(database.handler(effect, { shareTransactions: true }), {
       deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
-      history: {},
       handlers: { plain: ({ key }) => void calls.push(key) },
       onReplayStart: ({ isLive }) => (isLive ? database.run('delete from counters') : undefined),
     });
@@ -209,7 +205,6 @@ test('mysql: a rebuild mends the keys of a shared transaction that an effect has
   };
   const pipeline = await pipelines.start(database.handler(effect, { shareTransactions: true }), {
     deadLetters: deadLetters({ mysql: { url: database.url } }),
-    history: {},
     onReplayStart: ({ key }) => database.run('delete from counters where k = ?', [key]),
   });
   await outbox.insert([...keys, ...keys].map((key) => ({ key })));
@@ -233,7 +228,6 @@ test.each(sourceKinds)(
     };
     const pipeline = await pipelines.start(database.handler(effect, { shareTransactions: true }), {
       deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
-      history: {},
       onReplayStart: () => undefined,
     });
     await outbox.insert([{ key: 'a' }, { key: 'a' }]);

@@ -107,8 +107,8 @@ test.each(['mysql', 'mariadb'] as const)(
   '%s: a replay passes over the insert of a skipped snapshot row that was updated, and not over a new row with its id',
   async (kind) => {
     await using stage = await HistoryStage.create(kind);
-    const options = { source: stage.source('snapshot'), history: undefined, onFailure: 'skip' } as const;
-    await stage.deliver(['before'], { name: `${stage.name}-0`, history: undefined });
+    const options = { source: stage.source('snapshot'), onFailure: 'skip' } as const;
+    await stage.deliver(['before'], { name: `${stage.name}-0` });
     const from = { position: stage.handled[0]?.position ?? '' };
     const [id = ''] = await stage.insert('a', 'b');
     await stage.sql(`update outbox set payload = '{"tries": 1}' where id = ${id}`);
@@ -116,9 +116,9 @@ test.each(['mysql', 'mariadb'] as const)(
       if (event.id === id) throw new PermanentError('poison');
       stage.handled.push(event);
     };
-    await stage.deliver(['a'], { ...options, handle: failing });
+    await stage.deliver(['a'], { ...options, ...stage.unrecorded, handle: failing });
     const replay = async (): Promise<unknown> => {
-      await using pipeline = stage.define({ ...options, handle: failing });
+      await using pipeline = stage.define({ ...options, ...stage.unrecorded, handle: failing });
       return await (
         await pipeline.replay({ from })
       ).finished;
@@ -129,7 +129,7 @@ test.each(['mysql', 'mariadb'] as const)(
     await stage.sql(
       `insert into outbox (id, \`key\`, token, place, payload) values (${id}, 'a', 'new', 0, '{"new": true}')`,
     );
-    await stage.deliver(['a'], options);
+    await stage.deliver(['a'], { ...options, ...stage.unrecorded });
     await expect(replay()).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
   },
 );

@@ -274,5 +274,5 @@ test.each(sourceKinds)('%s: a tail is what commits, in commit order, and touches
   }
   expect(tailed.ids()).toEqual(live.ids.slice(4));
   await live.hasHandledAll();
-  expect([...live.pipelines.storage.keys()]).toEqual([NAME]);
+  expect([...live.pipelines.storage.keys()]).toEqual([expect.stringMatching(`^${NAME}/`)]);
 });

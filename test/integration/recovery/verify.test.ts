@@ -199,12 +199,12 @@ describe.each(sourceKinds)('on %s', (kind) => {
 test('rows that were delivered while history was off are not missing', async () => {
   await using app = await VerifyProject.create('postgres', servers);
   await app.init();
-  app.dropDefaults();
   await app.deliver([1]);
-  app.edit(/^ {2}history:/m, '  // history:');
+  // As a user's own store, which need not support a history.
+  app.edit(/deadLetters: (.*),\n/, 'deadLetters: Object.assign($1, { history: undefined }),\n');
   await app.deliver([2]);
   expect((await app.command('verify')).stderr).toContain('keeps no history');
-  app.edit('  // history:', '  history:');
+  app.edit('{ history: undefined }', '{}');
   expect((await app.command('verify')).stderr).toContain('did not record history');
   await app.deliver([3]);
   expect(await app.verify()).toMatchObject({ code: 0, delivered: 2, preexisting: 1 });

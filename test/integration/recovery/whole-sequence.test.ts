@@ -94,7 +94,7 @@ async function stageOn(kind: DatabaseKind): Promise<HistoryStage> {
       ...whole,
       inspect: async (request) => {
         const state = await whole.inspect(request);
-        return { ...state, earliest: stage.storage.get(stage.name)?.watermark ?? state.earliest };
+        return { ...state, earliest: stage.savedOffset(stage.name)?.watermark ?? state.earliest };
       },
     };
   };
@@ -217,7 +217,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
 
   test('a history that was turned on later refuses a rebuild, and names no flag of rebuild', async () => {
     await using stage = await stageOn(kind);
-    const ids = [...(await stage.deliver(['a'], { history: undefined })), ...(await stage.deliver(['a']))];
+    const ids = [...(await stage.deliver(['a'], stage.unrecorded)), ...(await stage.deliver(['a']))];
     const fromTable = { ...EARLIEST, fromTable: true };
 
     expect(await run(stage, fromTable)).toMatchObject({ ids, complete: false });

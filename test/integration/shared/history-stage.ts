@@ -5,6 +5,7 @@ import {
   definePipeline,
   mysql,
   postgres,
+  type DeadLetterStore,
   type Pipeline,
   type PipelineOptions,
   type ReplayOptions,
@@ -47,11 +48,16 @@ export class HistoryStage extends Stage<[options?: Options]> {
 
   /** As if the log ended with the last event that was handled. */
   releasedSource(): Source {
-    return releasedUpTo(this.source(), this.storage.get(this.name)?.watermark ?? '');
+    return releasedUpTo(this.source(), this.savedOffset(this.name)?.watermark ?? '');
   }
 
   store(url = this.outbox.url): ReturnType<typeof deadLetters> {
     return deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } });
+  }
+
+  /** Options for a run that records nothing, as one of an earlier release without `history` did. */
+  get unrecorded(): Options {
+    return { deadLetters: withoutHistory(this.store()) };
   }
 
   define(options: Options = {}): Pipeline {
@@ -60,9 +66,10 @@ export class HistoryStage extends Stage<[options?: Options]> {
       source: this.source(),
       ...this.shared,
       deadLetters: this.store(),
-      history: {},
       commitInterval: 10,
       handle: this.record,
+      // The hook clears nothing, so any part of the log may be replayed.
+      onPartialReplay: 'warn',
       onReplayStart: () => (this.replaysStarted += 1),
       ...options,
     } as PipelineOptions);
@@ -120,6 +127,11 @@ export class HistoryStage extends Stage<[options?: Options]> {
     });
     expect(this.replaysStarted).toBe(started);
   }
+}
+
+/** The store as a user's own, which need not support a history. */
+export function withoutHistory(store: DeadLetterStore): DeadLetterStore {
+  return Object.assign(store, { history: undefined });
 }
 
 /** Each key's events, in order and in full. */

@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import type { LogReaderRequest, Offset, OffsetChange, Source, StrandlineError } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { storedName, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
-import { fileOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
+import { fileOffsets, mysql, type DeadLettersOptions, type MysqlOptions, type Pipeline } from 'strandline';
 import { expect } from 'vitest';
 import { InitFolder } from './init-folder.js';
 
@@ -28,18 +28,19 @@ export class InitProject extends InitFolder {
     this.server = primary;
   }
 
-  static create(server: MysqlServer, columns = COLUMNS, ...flags: string[]): Promise<InitProject> {
-    return InitProject.#init(server, columns, ['--no-dead-letters', ...flags], 0);
+  /** It stops at a gap and at a row that cannot be delivered. */
+  static async create(server: MysqlServer, columns = COLUMNS, ...flags: string[]): Promise<InitProject> {
+    return (await InitProject.#init(server, columns, flags, 0)).#stopping();
   }
 
-  /** With the SQL store and the history that `init` configures by default. */
+  /** With all that `init` configures. */
   static createWithHistory(server: MysqlServer): Promise<InitProject> {
     return InitProject.#init(server, COLUMNS, [], 0);
   }
 
   /** On a server that fails the checks of `init`. */
-  static createUnfinished(server: MysqlServer): Promise<InitProject> {
-    return InitProject.#init(server, COLUMNS, ['--no-dead-letters'], 1);
+  static async createUnfinished(server: MysqlServer): Promise<InitProject> {
+    return (await InitProject.#init(server, COLUMNS, [], 1)).#stopping();
   }
 
   static async #init(
@@ -63,7 +64,24 @@ export class InitProject extends InitFolder {
     );
     expect(code, stdout + stderr).toBe(exitCode);
     project.edit(/^ {2}\}\),$/m, `...${project.self}.options,\n$&`);
+    project.edit('import {', '$& deadLetters,');
+    project.edit(
+      /^ {2}offsets:/m,
+      `deadLetters: ${project.self}.store && deadLetters(${project.self}.store),\n$&`,
+    );
     return project;
+  }
+
+  #stopping(): this {
+    this.edit(/( {2}onGap: 'repair',\n)?(?= {2}\/\/ Your code)/, "  onUndeliverable: 'stop',\n");
+    return this;
+  }
+
+  /** The reader of a replica names the SQL store on the primary. */
+  get store(): DeadLettersOptions | undefined {
+    if (this.server === this.primary) return undefined;
+    const url = Object.assign(new URL(super.url), { port: String(this.primary.port) }).href;
+    return { mysql: { url }, schema: `strandline_${this.name}` };
   }
 
   override get url(): string {
@@ -185,8 +203,9 @@ export class InitProject extends InitFolder {
     await this.start();
   }
 
-  offset(): Promise<Offset | null> {
-    return fileOffsets({ directory: this.offsetsDirectory }).load(`${this.name}-outbox`);
+  async offset(): Promise<Offset | null> {
+    const offsets = fileOffsets({ directory: this.offsetsDirectory });
+    return offsets.load(await storedName(offsets, `${this.name}-outbox`));
   }
 
   /** Rewrites the offset of the stopped pipeline. */
@@ -195,11 +214,20 @@ export class InitProject extends InitFolder {
     if (read === null) throw new Error('There is no offset.');
     const { identity, watermark, completed } = { ...read, ...change };
     const offsets = fileOffsets({ directory: this.offsetsDirectory });
-    await offsets.replace(`${this.name}-outbox`, read, { identity, watermark, completed });
+    const name = await storedName(offsets, `${this.name}-outbox`);
+    await offsets.replace(name, read, { identity, watermark, completed });
   }
 
   loseOffset(): void {
     rmSync(this.offsetsDirectory, { recursive: true });
+  }
+
+  /** Drops the tables of the SQL store, which has a copy of the offset. The start record stays. */
+  async loseStore(): Promise<void> {
+    const tables =
+      await this.sql(`select concat(table_schema, '.', table_name) as name from information_schema.tables
+      where table_schema = 'strandline_${this.name}' and table_name <> 'strandline_starts'`);
+    await this.sql(`drop table ${tables.map(({ name }) => String(name)).join()}`);
   }
 
   async #run(command: string): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Finding, Offset } from '@strandline/core';
 import { openDatabase } from '../../../packages/cli/src/init/open-database.js';
 import { parseTarget, urlOf } from '../../../packages/cli/src/init/connection-url.js';
-import { TestLog, uniqueName, waitUntil } from '@strandline/test-kit';
+import { offsetName, TestLog, uniqueName, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import {
   definePipeline,
@@ -9,6 +9,7 @@ import {
   postgres,
   type OutboxEvent,
   type Pipeline,
+  type PipelineOptions,
   type PostgresOptions,
   type StrandlineError,
 } from 'strandline';
@@ -37,7 +38,7 @@ export async function run(url: string, ...statements: string[]): Promise<Record<
   return rows;
 }
 
-/** A pipeline across its restarts, with the role and the publication that `strandline init` creates. */
+/** A pipeline across its restarts, with the role, the publication and the SQL store that `strandline init` creates. */
 export class Deployment implements AsyncDisposable {
   readonly name = uniqueName();
   /** Also the name of the publication. */
@@ -45,7 +46,8 @@ export class Deployment implements AsyncDisposable {
   readonly storage = new Map<string, Offset>();
   readonly log = new TestLog();
   readonly events: OutboxEvent[] = [];
-  options: PostgresOptions = { outbox: MAPPING };
+  options: PostgresOptions = { outbox: MAPPING, slot: this.slot };
+  settings: Partial<Pick<PipelineOptions, 'history' | 'onUndeliverable'>> = {};
   /** The superuser's URL of the database. */
   admin = '';
   #pipeline: Pipeline | null = null;
@@ -75,7 +77,7 @@ export class Deployment implements AsyncDisposable {
       mapping: { id: 'id', key: ['key'], payload: 'payload', type: null, headers: null },
       create: false,
       start: 'now',
-      deadLetters: false,
+      deadLetters: true,
     });
     await database.run(steps, 'secret', () => undefined);
     this.options = { ...this.options, url: urlOf(place, name, 'secret') };
@@ -95,8 +97,13 @@ export class Deployment implements AsyncDisposable {
     return this.events.map(({ id }) => Number(id));
   }
 
+  /** The key of its offset in `storage`. */
+  get offsetName(): string {
+    return offsetName(this.storage.keys(), this.name);
+  }
+
   get offset(): Offset {
-    return this.storage.get(this.name) ?? expect.fail('no offset is saved');
+    return this.storage.get(this.offsetName) ?? expect.fail('no offset is saved');
   }
 
   define(): Pipeline {
@@ -105,6 +112,7 @@ export class Deployment implements AsyncDisposable {
       source: postgres(this.options),
       offsets: memoryOffsets({ storage: this.storage }),
       log: this.log,
+      ...this.settings,
       handle: (event) => this.events.push(event),
     });
   }
@@ -194,6 +202,16 @@ export class Deployment implements AsyncDisposable {
     await this.stop();
     await this.until(
       "select where not exists (select from pg_replication_slots where slot_name = '$name' and active)",
+    );
+  }
+
+  /** Stops the pipeline, and leaves neither an offset nor a SQL store that has a copy of it. */
+  async loseState(): Promise<void> {
+    await this.stop();
+    this.storage.clear();
+    await this.sql(
+      'drop schema strandline cascade; create schema strandline',
+      `grant usage, create on schema strandline to ${this.name}`,
     );
   }
 

@@ -176,7 +176,7 @@ describe.each(databaseKinds)('%s', (kind) => {
   test('ids that commit out of order, and events that are read again, raise no doubt', async () => {
     await using stage = await HistoryStage.create(kind);
     await stage.deliver(['a']);
-    const before = stage.storage.get(stage.name);
+    const before = stage.savedOffset(stage.name);
     for (const id of ['9', '5', '7']) await stage.outbox.insert([{ id, key: id }]);
     await stage.outbox.insert([{ id: '20', key: 'b' }]);
     const pipeline = await stage.start();

@@ -1,5 +1,6 @@
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
+import { WITHOUT_STORE } from '@strandline/core';
 import {
   dumpPostgres,
   startMariadb,
@@ -49,21 +50,19 @@ class Shop {
   readonly #folder = new CommandFolder();
   readonly #offsets = { url: redisUrl, keyPrefix: `moved${String((prefixes += 1))}` };
   readonly #kind: 'postgres' | 'mysql';
-  readonly #defaults: '0.6' | '0.7';
   #place = { server: '', database: '' };
   #isBroken = true;
   replayed: string[] = [];
   /** A replay's handler fails at this row. */
   replayFailsAt: string | null = null;
 
-  constructor(kind: DatabaseKind, defaults: '0.6' | '0.7') {
+  constructor(kind: DatabaseKind) {
     this.#kind = kind === 'postgres' ? kind : 'mysql';
-    this.#defaults = defaults;
     onTestFinished(() => this.#folder[Symbol.asyncDispose]());
     writeFileSync(
       this.#folder.file(CONFIG),
       `import { definePipeline, env, ${this.#kind}, redisOffsets } from 'strandline';
-      export default ${JSON.stringify(NAMES)}.map((name) => definePipeline({ name, defaults: '${defaults}', handle: () => undefined,
+      export default ${JSON.stringify(NAMES)}.map((name) => definePipeline({ name, handle: () => undefined,
         source: ${this.#kind}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
         offsets: redisOffsets(${JSON.stringify(this.#offsets)}) }));`,
     );
@@ -110,7 +109,6 @@ class Shop {
     const options = { url: this.url('strandline'), outbox: OUTBOX };
     const pipeline = definePipeline({
       name,
-      defaults: this.#defaults,
       source: this.#kind === 'postgres' ? postgres(options) : mysql(options),
       offsets: redisOffsets(this.#offsets),
       log: new TestLog(),
@@ -225,7 +223,7 @@ describe('on Postgres', { timeout: 300_000 }, () => {
 
   test('a database that is renamed and renamed back repeats nothing, and resumes its replay', async () => {
     const server = await start();
-    const shop = await new Shop('postgres', '0.7').at(server).create();
+    const shop = await new Shop('postgres').at(server).create();
     await shop.fill();
     const request = { from: 'earliest', key: 'a', handler: 'record' } as const;
     shop.replayFailsAt = 'a2';
@@ -256,7 +254,7 @@ describe('on Postgres', { timeout: 300_000 }, () => {
 
   test('two dumps in a row repeat nothing', async () => {
     const [first, second, third] = await Promise.all([start(), start(), start()]);
-    const shop = await new Shop('postgres', '0.6').at(first).create();
+    const shop = await new Shop('postgres').at(first).create();
     await shop.fill();
     await shop.write('b2');
     await dumpPostgres('18', 'shop', first.url, second.url);
@@ -270,7 +268,7 @@ describe('on Postgres', { timeout: 300_000 }, () => {
 
   test('a dump that is older than the offset delivers again what follows its checkpoint', async () => {
     const [first, second] = await Promise.all([start(), start()]);
-    const shop = await new Shop('postgres', '0.7').at(first).create();
+    const shop = await new Shop('postgres').at(first).create();
     await shop.fill();
     await shop.write('b2');
     await dumpPostgres('18', 'shop', first.url, second.url);
@@ -288,7 +286,7 @@ describe('on Postgres', { timeout: 300_000 }, () => {
     const run = (version: string) =>
       started(startPostgres({ ...cluster(version), origin: 'local', settings: { autovacuum: 'off' } }));
     const first = await run('16');
-    const shop = await new Shop('postgres', '0.7').at(first).create();
+    const shop = await new Shop('postgres').at(first).create();
     await shop.fill();
     await first.stop();
     await upgradePostgres(cluster('16'), cluster('17'));
@@ -313,7 +311,7 @@ describe('on Postgres', { timeout: 300_000 }, () => {
 
   test("a copy that is reset gets none of production's progress", async () => {
     const [production, staging] = await Promise.all([start(), start()]);
-    const shop = await new Shop('postgres', '0.7').at(production).create();
+    const shop = await new Shop('postgres').at(production).create();
     await shop.fill();
     await dumpPostgres('18', 'shop', production.url, staging.url);
     await shop.at(staging).expectMove(async () => {
@@ -338,7 +336,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
 
   test('a dump repeats nothing, also if its SQL store arrives after the set-up', async () => {
     const [first, second] = await Promise.all([start(), start()]);
-    const shop = await new Shop(kind, '0.6').at(first).create();
+    const shop = await new Shop(kind).at(first).create();
     await shop.fill();
     await shop.write('b2');
     await restore(first, second, 'shop');
@@ -352,7 +350,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
 
   test('an offset that an operator has moved back before a dump still repeats its events', async () => {
     const [first, second] = await Promise.all([start(), start()]);
-    const shop = await new Shop(kind, '0.7').at(first).create();
+    const shop = await new Shop(kind).at(first).create();
     await shop.write('a1');
     await shop.expectHandled(['a1']);
     await shop.each((pipeline) => pipeline.bookmark('before'));
@@ -367,7 +365,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
 
   test('tables that move to another database repeat nothing', async () => {
     const server = await start();
-    const shop = await new Shop(kind, '0.7').at(server).create();
+    const shop = await new Shop(kind).at(server).create();
     await shop.fill();
     await shop.write('b2');
     const tables = await runSql(
@@ -390,7 +388,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
 
   test('a new container on the same volume repeats nothing, and needs no command', async () => {
     const [first, second] = await Promise.all([start({ 'server-id': '1' }), start({ 'server-id': '1' })]);
-    const shop = await new Shop(kind, '0.7').at(first).create();
+    const shop = await new Shop(kind).at(first).create();
     await shop.fill();
     const password = new URL(second.url).password;
     await runSql(first.url, 'set sql_log_bin = 0', `alter user root@'%' identified by '${password}'`);
@@ -408,19 +406,21 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
 });
 
 test(
-  "a MySQL pipeline that adopts '0.7' with another database's offset store skips nothing",
+  "a MySQL pipeline that gets its first SQL store with another database's offset store skips nothing",
   { timeout: 300_000 },
   async () => {
     const server = await started(startMysql({ exclusive: true }));
     const handled: unknown[] = [];
-    const define = (database: string, keyPrefix: string, options = {}): Pipeline =>
+    const define = (database: string, keyPrefix: string, mark = {}): Pipeline =>
       definePipeline({
         name: 'orders',
-        source: mysql({ url: `${server.url}/${database}`, outbox: OUTBOX, firstStart: 'now' }),
+        source: {
+          ...mysql({ url: `${server.url}/${database}`, outbox: OUTBOX, firstStart: 'now' }),
+          ...mark,
+        },
         offsets: redisOffsets({ url: redisUrl, keyPrefix }),
         log: new TestLog(),
         handle: ({ payload }: OutboxEvent) => void handled.push(payload),
-        ...options,
       });
     for (const database of ['shop', 'other']) {
       await runSql(
@@ -428,11 +428,12 @@ test(
         `create database ${database}`,
         `create table ${database}.outbox (id bigint auto_increment primary key, aggregate_id text not null, payload json not null)`,
       );
-      await using pipeline = define(database, database);
+      // As an earlier release ran it.
+      await using pipeline = define(database, database, { [WITHOUT_STORE]: true });
       await pipeline.start();
     }
     await runSql(server.url, "insert into shop.outbox (aggregate_id, payload) values ('a', '1')");
-    const adopted = (): Pipeline => define('shop', 'other', { defaults: '0.7' });
+    const adopted = (): Pipeline => define('shop', 'other');
     await expect(adopted().start()).rejects.toMatchObject({
       code: 'MYSQL_OFFSET_MISSING',
       remedy: expect.stringContaining('offsets set earliest') as string,

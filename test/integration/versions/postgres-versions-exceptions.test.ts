@@ -25,7 +25,7 @@ async function deploy(options: PostgresOptions, tables = PLAIN): Promise<Deploym
     'drop publication $name',
     "create publication $name for all tables with (publish = 'insert', publish_via_partition_root = true)",
   );
-  app.options = { url: app.options.url ?? '', ...options };
+  app.options = { url: app.options.url ?? '', slot: app.slot, ...options };
   return app;
 }
 
@@ -136,7 +136,7 @@ test('init removes the exception of its outbox', async () => {
     mapping: { id: 'id', key: ['key'], payload: 'payload', type: null, headers: null },
     create: false,
     start: 'now',
-    deadLetters: false,
+    deadLetters: true,
   });
   await database.run(steps, null, () => undefined);
   expect(await app.sql('select tablename from pg_publication_tables')).toEqual([{ tablename: 'outbox' }]);
