@@ -77,6 +77,7 @@ export function presetPipeline(
     offsets: db.library.memoryOffsets({ storage }),
     log: new TestLog(),
     retry: { attempts: 2, initialDelay: 1 },
+    parking: { schedule: null },
   };
 }
 

@@ -65,7 +65,11 @@ describe.each(databaseKinds)('%s', (kind) => {
     await using outbox = await testOutbox(kind);
     const pipeline = definePipeline({
       ...{ name: 'orders', source: outbox.source(), offsets: memoryOffsets(), log: new TestLog() },
-      ...{ deadLetters: deadLetters(db.options()), retry: { attempts: 1 }, parking: { limits: LIMITS } },
+      ...{
+        deadLetters: deadLetters(db.options()),
+        retry: { attempts: 1 },
+        parking: { limits: LIMITS, schedule: null },
+      },
       handle: () => Promise.reject(new Error('no')),
     });
     await pipeline.start();

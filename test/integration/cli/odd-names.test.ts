@@ -52,7 +52,7 @@ describe.each(databaseKinds)('on %s', { timeout: 180_000 }, (kind) => {
       folder.file(CONFIG),
       `import { deadLetters, definePipeline, fileOffsets, ${type} } from 'strandline';
        export default definePipeline({ name: '${database}', source: ${type}(${JSON.stringify(source)}),
-         offsets: fileOffsets({ directory: 'offsets' }), retry: { attempts: 1 },
+         offsets: fileOffsets({ directory: 'offsets' }), retry: { attempts: 1 }, parking: { schedule: null },
          deadLetters: deadLetters(${JSON.stringify({ [type]: { url }, schema: store })}),
          handle: () => { throw new Error('no'); } });`,
     );

@@ -63,6 +63,7 @@ class Service implements AsyncDisposable {
       source: sourceAt(url),
       offsets: memoryOffsets({ storage: this.#storage }),
       retry: { attempts: 1 },
+      parking: { schedule: null },
       deadLetters: storeAt(this.storeUrl),
       handle: writes ? await this.#inbox() : () => undefined,
     });

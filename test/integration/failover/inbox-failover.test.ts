@@ -206,6 +206,7 @@ test.each([
   const pipeline = await stage.start({
     ...(optionsOf(changedOnce(handled)) as object),
     retry: { attempts: 1 },
+    parking: { schedule: null },
   });
   await expectNewSession(pipeline, handled, await stage.insert('a', 'b', 'a'));
   expect(await pipeline.deadLetters?.counts()).toMatchObject({ waiting: 0, skipped: 0 });

@@ -192,6 +192,7 @@ describe.each(['postgres', 'mysql'] as const)('%s: an inbox on each ORM', { time
         history: { retention: '1d' },
         onGap: 'repair',
         retry: { attempts: 1 },
+        parking: { schedule: null },
         handle: app.handle,
         onReplayStart: () => app.runAlone('delete from payments'),
       });

@@ -84,6 +84,7 @@ describe.each(databaseKinds)('%s: the others are not stopped', (kind) => {
       // One place is taken by the hanging key for good; one is left.
       concurrency: 2,
       retry: { attempts: 3, initialDelay: 5, maxDelay: 5 },
+      parking: { schedule: null },
       drainTimeout: 1_000,
       log: new TestLog(),
       handle: handler.handle,

@@ -30,7 +30,10 @@ async function replay(
 
 async function init(app: VerifyProject): Promise<void> {
   await app.init();
-  app.edit('  async handle(event', '  retry: { attempts: 1 },\n  async handle(event');
+  app.edit(
+    '  async handle(event',
+    '  retry: { attempts: 1 }, parking: { schedule: null },\n  async handle(event',
+  );
 }
 
 async function deliver(app: VerifyProject, ids: readonly number[]): Promise<void> {

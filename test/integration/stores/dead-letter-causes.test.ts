@@ -26,6 +26,7 @@ test.each(databaseKinds)(
       breaker: false,
       log,
       retry: { attempts: 1 },
+      parking: { schedule: null },
       handle({ key }: OutboxEvent) {
         throw new TypeError('fetch failed', { cause: CAUSES[key] });
       },

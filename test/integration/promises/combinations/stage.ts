@@ -54,7 +54,7 @@ export class Stage {
       ...(policy !== 'retry' && { onFailure: policy }),
       ...(isStored && {
         deadLetters: new MemoryDeadLetters(() => Date.now()).store(),
-        parking: { poll: 10 },
+        parking: { poll: 10, schedule: null },
       }),
       ...handlers,
     } as unknown as PipelineOptions);
