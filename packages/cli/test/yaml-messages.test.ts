@@ -108,8 +108,8 @@ test.each(Object.entries({ ...BASE.handle, ...RELAYS }))(
     const refusal = await refusalOf({});
     expect(refusal).toContain('add clearsOnRebuild: true');
     expect(refusal).not.toMatch(CODE);
-    // This config lacks only the history.
-    expect(await refusalOf({ clearsOnRebuild: true })).toContain('needs the history');
+    // It gets as far as the database, which does not exist.
+    expect(await refusalOf({ clearsOnRebuild: true })).toContain('postgres://127.0.0.1');
   },
 );
 

@@ -143,10 +143,11 @@ test.each([
   CONFIG.replace('preset: strandline', 'table: t, id: §, key: [a, §], type: { column: §, path: § }'),
   CONFIG.replace('outbox: {', 'outboxes: { table: [a, §],'),
   CONFIG.replace('outbox: {', 'messages: { prefix: § }, outbox: {'),
-  CONFIG.replace(/postgres:.*/, "kafka: { brokers: '127.0.0.1:9092', topic: §, group: § }"),
+  CONFIG.replace(/postgres:.*/, "kafka: { brokers: '127.0.0.1:9092', topic: §, group: § }") +
+    "deadLetters: { postgres: { url: 'postgres://a@h/a' } }",
   CONFIG.replace('directory: offsets', 'directory: §'),
   CONFIG.replace(/file:.*/, "redis: { url: 'redis://h', keyPrefix: § }"),
-  `${CONFIG}defaults: 0.6\nfilter: { types: [a, §] }\ngroups: { by: { header: § } }`,
+  `${CONFIG}defaults: 0.7\nfilter: { types: [a, §] }\ngroups: { by: { header: § } }`,
   handledBy('relayKafka: { brokers: [§], topic: §, sasl: { mechanism: PLAIN, username: §, password: § } }'),
   handledBy('relayKafka: { brokers: h, clientId: §, topic: { byType: e.${type} } }'),
   handledBy("relayNats: { url: 'nats://h', subject: § }"),

@@ -95,6 +95,7 @@ export {
   question,
   remedyOf,
   rememberVariable,
+  KEEP_HISTORY,
   RUN_SETUP,
   resetting,
   resettingDatabase,

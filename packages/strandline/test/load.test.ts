@@ -63,7 +63,7 @@ test('a start loads once, and the clean-up follows the last call', async () => {
 
 test('a replay loads the hook before it decides whether to clear', async () => {
   const service = new Service();
-  await using pipeline = define(service.load, { onPartialReplay: 'refuse' });
+  await using pipeline = define(service.load);
   await expect(pipeline.replay({ from: 'earliest', type: 'x' })).rejects.toMatchObject({
     code: 'REPLAY_INCOMPLETE',
   });
@@ -130,20 +130,23 @@ test.each([{ handle: vi.fn() }, { onReplayStart: vi.fn() }, { handlers: { a: vi.
 
 test('a stop during the load waits for it, delivers nothing, and cleans up', async () => {
   const service = new Service();
-  const pipeline = define(async ({ signal }: { signal: AbortSignal }) => {
+  let stopped: Promise<void> | undefined;
+  const pipeline: Pipeline = define(async ({ signal }: { signal: AbortSignal }) => {
+    setImmediate(() => void (stopped = pipeline.stop()));
     await vi.waitUntil(() => signal.aborted);
     return service;
   });
-  await Promise.all([pipeline.start(), pipeline.stop()]);
+  await pipeline.start();
+  await stopped;
   expect([pipeline.totals().admitted, service.calls.at(-1)]).toEqual([0, 'close']);
 });
 
 test('a stop waits for a hung load only until drainTimeout, and a late result is cleaned up', async () => {
   const service = new Service();
-  let finish: (loaded: Service) => void = () => expect.fail('It was not called.');
+  let finish: ((loaded: Service) => void) | undefined;
   const pipeline = define(() => new Promise((resolve) => (finish = resolve)), { drainTimeout: 1 });
-  await Promise.all([pipeline.start(), pipeline.stop()]);
-  finish(service);
+  await Promise.all([pipeline.start(), vi.waitUntil(() => finish).then(() => pipeline.stop())]);
+  finish?.(service);
   await vi.waitUntil(() => service.calls.length > 0);
   expect(service.calls).toEqual(['close']);
 });

@@ -1,3 +1,4 @@
+import { KEEP_HISTORY } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
 import { keyText, addRead, positionText, z, type Api, type ApiDependencies } from './route-helpers.js';
@@ -58,9 +59,5 @@ export function addKeyEvents(api: Api, deps: ApiDependencies): void {
 }
 
 function noHistory(): AdminError {
-  return new AdminError(
-    'ADMIN_NOT_FOUND',
-    'The pipeline records no history.',
-    'Add history: {} and deadLetters to the config. Only later events will be recorded.',
-  );
+  return new AdminError('ADMIN_NOT_FOUND', 'The pipeline records no history.', KEEP_HISTORY);
 }

@@ -19,7 +19,7 @@ const SHOWN_IDS = 20;
 const HELP = `
 Lists the events that the key has now, and records them as given up in every pipeline of the outbox. It then deletes their
 dead letters, their payloads in the history, and their outbox rows. If the user may not delete rows, it prints the statement.
-Later events of the key are delivered. It needs history, reads the whole table, and is safe to run again.
+Later events of the key are delivered. It reads the whole table, and is safe to run again.
 
 Copies remain at your destinations, and in the database's log and backups.
 

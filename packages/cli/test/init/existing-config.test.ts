@@ -24,7 +24,7 @@ test('init finds the config in a directory that STRANDLINE_CONFIG names', () => 
   onTestFinished(() => {
     vi.unstubAllEnvs();
   });
-  const chosen = chooseConfigFile({ deadLetters: true, start: 'now', role: 'strandline' });
+  const chosen = chooseConfigFile({ start: 'now', role: 'strandline' });
   expect(chosen).toEqual({ name: file, isYaml: true, isWritable: false });
 });
 
@@ -93,7 +93,7 @@ describe('a generated config', () => {
       {},
       { flavour: 'postgres', webhook: true, offsets: { directory: './offsets' } },
       {
-        choice: { ...REQUEST.choice, deadLetters: false, several: { patterns: ['a.*', 'b.*'], matches: [] } },
+        choice: { ...REQUEST.choice, several: { patterns: ['a.*', 'b.*'], matches: [] } },
       },
       { choice: { ...REQUEST.choice, create: true, snapshotWhere: undefined, snapshotOrder: undefined } },
       ...BROKER_NAMES.map((broker) => ({ relay: { broker, address: '', options, packages: '' } })),

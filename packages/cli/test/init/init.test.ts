@@ -50,7 +50,6 @@ const SURVEY: Survey = {
 };
 
 const OPTIONS: InitOptions = {
-  deadLetters: true,
   start: 'now',
   role: 'strandline',
 };
@@ -130,7 +129,6 @@ describe('interactive prompts', () => {
     const { choice, offsets, webhook } = await decide(SURVEY, OPTIONS, asker);
     expect(choice).toEqual({
       name: 'shop-outbox-events',
-      hasDefaults: true,
       create: false,
       start: 'now',
       role: 'strandline',
@@ -354,10 +352,10 @@ test('the command to apply repeats the flags, without secrets', () => {
     redis: 'redis://:hunter2@r',
     dryRun: true,
   } as const;
-  const options = { ...OPTIONS, ...given, table: ['t_*.outbox'], key: ['a', 'b'], deadLetters: false };
+  const options = { ...OPTIONS, ...given, table: ['t_*.outbox'], key: ['a', 'b'] };
   expect(applyCommand(options, [{ name: 'REDIS_URL', value: 'redis://:<password>@r' }])).toBe(
     "npx strandline init --url 'postgres://admin:<password>@db/shop' --table 't_*.outbox' --key a --key b " +
-      "--redis 'redis://:<password>@r' --no-dead-letters --apply",
+      "--redis 'redis://:<password>@r' --apply",
   );
   expect(applyCommand(OPTIONS, [])).toBe('npx strandline init --apply');
 });

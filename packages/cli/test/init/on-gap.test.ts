@@ -43,7 +43,6 @@ test.each([
 });
 
 test.each([
-  ['needs the history', [SERIAL], { deadLetters: false }],
   ['no column gives the order', [outbox('id uuid; created_by bigint; updated_at timestamp')], {}],
   ['get deleted', [SERIAL, { ...SERIAL, ...DELETED }], {}],
   ['get deleted', [{ ...SERIAL, hasDeletes: true }], {}],

@@ -50,8 +50,6 @@ describe('the config', () => {
 export default definePipeline({
   // Identifies the saved offset, the slot and the publication. Do not change it after the first run.
   name: 'shop-outbox',
-  // Keeps failing events and 7 days of history on the source's server, and gives each call of the handler 60 seconds.
-  defaults: '0.7',
 
   source: postgres({
     // For another environment, run strandline setup on its database, and set this variable or STRANDLINE_DATABASE_URL_FILE.
@@ -83,7 +81,7 @@ export default definePipeline({
 
   test.each([
     ['a webhook, Redis', { webhook: true, offsets: { redis: 'redis://:hunter2@r' } }],
-    ['MySQL, no dead letters', { flavour: 'mysql', choice: { ...CHOICE, deadLetters: false } }],
+    ['MySQL', { flavour: 'mysql' }],
     [
       'JSON paths and several tables',
       {

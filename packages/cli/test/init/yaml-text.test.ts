@@ -60,7 +60,6 @@ test('a YAML config for a webhook states its concurrency, and does not declare r
 
 test.each<[string, Partial<ConfigRequest>]>([
   ['the standard outbox and Redis', { choice: { ...CHOICE, create: true }, offsets: { redis: 'redis://x' } }],
-  ['no SQL store', { choice: { ...CHOICE, deadLetters: false } }],
   [
     'a shared store with payloads',
     { flavour: 'mariadb', isStoreShared: true, deletesRows: true, hasStart: true },
@@ -116,7 +115,7 @@ test.each([
 
 test.each(BROKER_NAMES)('the YAML for %s loads', async (broker) => {
   const { example, variable } = BROKERS[broker];
-  const flags = { [broker]: example, deadLetters: true, start: 'now', role: 'strandline' } as const;
+  const flags = { [broker]: example, start: 'now', role: 'strandline' } as const;
   const text = expectSameOptions({ webhook: false, relay: await decideRelay(broker, flags, 'orders', null) });
   expect(variablesIn(text)).toEqual(['STRANDLINE_DATABASE_URL', variable]);
   const variables = { STRANDLINE_DATABASE_URL: 'postgres://a@127.0.0.1/a', [variable]: example };

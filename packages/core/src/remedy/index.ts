@@ -32,5 +32,5 @@ export {
 } from './moved-or-copied.js';
 export { printable, printableOutput } from './printable.js';
 export { rememberVariable, variableWith } from './variables.js';
-export { RUN_SETUP } from './set-up.js';
+export { KEEP_HISTORY, RUN_SETUP } from './set-up.js';
 export { asSentence, gapRemedy, gapWaysOf, REPAIR_STEPS, type GapWays } from './gap-remedy.js';

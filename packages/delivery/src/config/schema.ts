@@ -63,9 +63,9 @@ const schema = z
   .strictObject({
     name: pipelineName,
     defaults: z
-      .literal(
-        '0.7',
-        "selects nothing any more: remove it. For a pipeline that has run with '0.6', follow the step in the changelog of 0.8.0",
+      .custom<'0.7'>(
+        (value) => value === '0.7',
+        'selects nothing, because every pipeline now has the safe defaults. Remove it, and follow "From 0.7.0" in docs/reference/upgrading.md',
       )
       .optional(),
     source: z.custom<Source | PartitionedSource>(
@@ -126,8 +126,7 @@ const schema = z
   })
   .refine(({ source, deadLetters }) => deadLetters !== undefined || !needsStore(source), {
     path: ['deadLetters'],
-    error:
-      'must name the SQL store, such as deadLetters({ postgres: { url } }), because this source has no database for it',
+    error: 'must name a Postgres, MySQL or MariaDB database for the SQL store, because this source has none',
   })
   .refine(({ groups, batch }) => groups === undefined || batch?.across === undefined, {
     path: ['groups'],

@@ -24,7 +24,6 @@ const OLDER: LastOwner = { isCommitted: true, isRecent: true };
 
 /** A process at another address and server than production, which is saving its offset. */
 const copy = (change: Partial<Facts> = {}, owner: LastOwner = PRODUCTION): Partial<Facts> => ({
-  config: { ...CONFIG, isGuarded: true },
   mayWatch: true,
   address: 'copy:3306',
   runningServer: 'second',
@@ -33,12 +32,10 @@ const copy = (change: Partial<Facts> = {}, owner: LastOwner = PRODUCTION): Parti
   ...change,
 });
 const IDLE = { nextOwner: null };
-const UNGUARDED = { config: CONFIG, mayWatch: false };
 const LOCKED = { log: { isOwned: true, isUnrelated: false } };
 
 const GO = 'go go go go go go go go go';
 const REFUSED = 'go refuse refuse refuse refuse refuse refuse refuse refuse';
-const WARNED = 'go warn warn warn warn warn warn warn warn';
 
 // prettier-ignore
 test.each<Story>([
@@ -59,9 +56,6 @@ test.each<Story>([
   ['a standby beside an older release', copy(LOCKED, OLDER),                                                       'go go go go go go go go refuse'],
   ['its takeover', copy({ seenHere: { servers: [], hasOwner: true } }, OLDER),                                     GO],
   ['an upgrade after a long stop', copy({}, { ...OLDER, isRecent: false }),                                        GO],
-  ['a copy with other defaults', copy(UNGUARDED),                                                                  WARNED],
-  ['the same long after the last save', copy(UNGUARDED, { ...PRODUCTION, isRecent: false }),                       GO],
-  ['the same while the offset store is down', copy({ ...UNGUARDED, lastOwner: DOWN }),                             GO],
   ['the offset store is down', copy({ lastOwner: DOWN }),                                                          'go go go go fail fail fail fail fail'],
   ['the server does not say which it is', copy({ runningServer: DOWN }),                                           'go go go go fail fail fail fail fail'],
   ['the offset is damaged', copy({ lastOwner: CORRUPT }),                                                          GO],
@@ -70,17 +64,14 @@ test.each<Story>([
   expect(answersTo(INTENTS, facts)).toEqual(expected.split(' '));
 });
 
-test.each([
-  ['behind the same address', copy({ address: 'db:3306' }), 'runningServer'],
-  ['with other defaults', copy(UNGUARDED), 'nextOwner'],
-])('a takeover %s does not wait', async (_story, story, slow) => {
+test('a takeover behind the same address does not wait', async () => {
   const read: string[] = [];
-  const readers = Object.entries({ ...OWN, ...story }).map(
+  const readers = Object.entries({ ...OWN, ...copy({ address: 'db:3306' }) }).map(
     ([name, fact]) => [name, () => (read.push(name), fact)] as const,
   );
   await judge('claim', Object.fromEntries(readers));
   expect(read).toContain('lastOwner');
-  expect(read).not.toContain(slow);
+  expect(read).not.toContain('runningServer');
 });
 
 test('the refusal names both addresses, keyPrefix and one command', () => {
@@ -111,7 +102,6 @@ test.each<Story>([
   ['a new container on the same volume', snapshot({ isFormerBeingSaved: false }),        'go'],
   ['a failover behind the same address', snapshot({ address: 'db:3306' }),               'go'],
   ['a move that has been confirmed', snapshot({ formerOwner: null }),                    'go'],
-  ['a snapshot with other defaults', snapshot({ ...UNGUARDED, isFormerBeingSaved: false }), 'warn'],
 ])('with an offset of its own: %s', (_story, facts, expected) => {
   expect(answersTo(['carry over'], facts)).toEqual([expected]);
 });

@@ -58,7 +58,7 @@ const elsewhere = (canLeave: boolean): Story[1] => ({ savedElsewhere: { name: 'o
 test.each<Story>([
   ['an unused offset of this server', {}, 'go go go'],
   ['another server has saved it', elsewhere(true), 'go refuse go'],
-  ["another server has saved it, and '0.6' derives its name", elsewhere(false), 'warn warn go'],
+  ['another server has saved it, and a reset would not change its name', elsewhere(false), 'go go go'],
   ['it is being saved', { nameInUse: 'orders/shop.1.2' }, 'go go refuse'],
 ])('a first claim, erasing and removing: %s', (_, facts, answers) => {
   expect(answersTo(['first claim', 'erase', 'remove'], facts).join(' ')).toBe(answers);

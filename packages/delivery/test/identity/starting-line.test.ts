@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../src/identity/decide.js';
 import type { Facts } from '../../src/identity/facts.js';
-import { answersTo, CONFIG, OWN, type Story } from './stories.js';
+import { answersTo, OWN, type Story } from './stories.js';
 
-const GUARDED = { config: { ...CONFIG, isGuarded: true } };
 const line = (more: Partial<Facts['startingLine']>): Partial<Facts> => ({
   startingLine: { ...OWN.startingLine, ...more },
 });
@@ -19,34 +18,32 @@ const OLD_ROW = { ...EMPTY, rowBeforeSetup: '7' };
 const NEW = line({ wasEmpty: true, isNew: true });
 
 test.each<Story>([
-  ['nothing has changed', {}, 'go go'],
-  ['the config names another table', line({ unseen: ['events'] }), 'refuse refuse'],
-  ['a table that had rows was replaced', REPLACED, 'refuse warn'],
-  ['an id was reused', REUSED, 'refuse warn'],
-  ['an id was reused in a new environment', { ...REUSED, ...line({ isNew: true }) }, 'refuse warn'],
-  ['the config has other ids', { tableChange: { kind: 'other ids', table: 'shop.outbox' } }, 'refuse warn'],
-  ['a transaction was open at a set-up beside staging', { ...former(), rowBeforeSetup: '7' }, 'go go'],
-  ['an empty table was replaced', { ...EMPTY, ...REPLACED }, 'go go'],
-  ['new rows beside a former pipeline', { ...EMPTY, ...former() }, 'go go'],
-  ['seed rows with old dates', OLD_ROW, 'go go'],
-  ['old rows in a replaced table', { ...OLD_ROW, ...REPLACED }, 'refuse warn'],
-  ['old rows beside a former pipeline', { ...OLD_ROW, ...former() }, 'refuse warn'],
+  ['nothing has changed', {}, 'go'],
+  ['the config names another table', line({ unseen: ['events'] }), 'refuse'],
+  ['a table that had rows was replaced', REPLACED, 'refuse'],
+  ['an id was reused', REUSED, 'refuse'],
+  ['an id was reused in a new environment', { ...REUSED, ...line({ isNew: true }) }, 'refuse'],
+  ['the config has other ids', { tableChange: { kind: 'other ids', table: 'shop.outbox' } }, 'refuse'],
+  ['a transaction was open at a set-up beside staging', { ...former(), rowBeforeSetup: '7' }, 'go'],
+  ['an empty table was replaced', { ...EMPTY, ...REPLACED }, 'go'],
+  ['new rows beside a former pipeline', { ...EMPTY, ...former() }, 'go'],
+  ['seed rows with old dates', OLD_ROW, 'go'],
+  ['old rows in a replaced table', { ...OLD_ROW, ...REPLACED }, 'refuse'],
+  ['old rows beside a former pipeline', { ...OLD_ROW, ...former() }, 'refuse'],
   [
     'the same, and another pipeline began empty',
     { ...OLD_ROW, ...former({ runsInBoth: false, beganEmpty: true }) },
-    'refuse warn',
+    'refuse',
   ],
   [
     'the same, and another pipeline runs in both',
     { ...OLD_ROW, ...former({ runsInBoth: true, beganEmpty: false }) },
-    'go go',
+    'go',
   ],
-  ['the same in an environment that was called new', { ...OLD_ROW, ...former(), ...NEW }, 'go go'],
-  ['the table was replaced after that', { ...OLD_ROW, ...former(), ...NEW, ...REPLACED }, 'refuse warn'],
-])("a first start under '0.7' and '0.6': %s", (_, facts, answers) => {
-  expect(
-    [GUARDED, {}].flatMap((config) => answersTo(['starting line'], { ...facts, ...config })).join(' '),
-  ).toBe(answers);
+  ['the same in an environment that was called new', { ...OLD_ROW, ...former(), ...NEW }, 'go'],
+  ['the table was replaced after that', { ...OLD_ROW, ...former(), ...NEW, ...REPLACED }, 'refuse'],
+])('a first start: %s', (_, facts, answer) => {
+  expect(answersTo(['starting line'], facts)).toEqual([answer]);
 });
 
 test.each<[string, Facts['reader'], boolean]>([

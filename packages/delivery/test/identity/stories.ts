@@ -7,7 +7,6 @@ export const CONFIG: ConfigFacts = {
   offsetStore: 'redis',
   offsetsVariable: null,
   isVolatile: false,
-  isGuarded: false,
   hasOwnStore: false,
   isStoreImplied: false,
   database: 'mysql',

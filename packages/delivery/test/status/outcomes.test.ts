@@ -28,9 +28,9 @@ describe('outcomes', () => {
 });
 
 describe('a hung handler', () => {
-  it('is reported after 30 seconds without handlerTimeout, and is not timed out', async () => {
+  it('is reported after 30 seconds with an unlimited handlerTimeout, and is not timed out', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-    const harness = await new ControlHarness(null, { concurrency: 1 }).start();
+    const harness = await new ControlHarness(null, { concurrency: 1, handlerTimeout: Infinity }).start();
     const { pipeline, logs } = harness;
     const slow = harness.slowDown('1');
     harness.stream.give(events('ab'));

@@ -1,4 +1,5 @@
 import {
+  KEEP_HISTORY,
   inboxNeedsOf,
   warning,
   type Bookmark,
@@ -233,7 +234,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
   protected override starting(): void {
     if (this.#config.onGap === 'repair' && this.#config.history === undefined)
       this.log.warn(
-        warning('PIPELINE_CONFIG', 'Add history: {} beside deadLetters, or remove onGap.'),
+        warning('PIPELINE_CONFIG', KEEP_HISTORY),
         "onGap: 'repair' has no effect without history: a gap will stop the pipeline",
       );
     if (this.#config.prune !== undefined) this.#warnOfPruning();

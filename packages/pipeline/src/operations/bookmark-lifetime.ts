@@ -1,4 +1,5 @@
 import {
+  KEEP_HISTORY,
   advise,
   durationText,
   findingsOf,
@@ -71,8 +72,6 @@ interface BookmarkFacts {
   readonly isPartitioned: boolean;
 }
 
-const TURN_ON = 'Add history: {} to the config. It needs deadLetters.';
-
 const CHECKS: readonly Check<BookmarkFacts>[] = [
   {
     /** Every bookmark is still usable. It also reports how long a new one lasts. */
@@ -92,7 +91,7 @@ const CHECKS: readonly Check<BookmarkFacts>[] = [
         return warn(
           `${found}; no longer usable: ${named.join(', ')}`,
           facts.history === undefined
-            ? advise`Run ${deletions}. ${TURN_ON}`
+            ? advise`Run ${deletions}. ${KEEP_HISTORY}`
             : question(
                 'Does the log have a gap, or was the server replaced?',
                 ['so', advise`run ${strandline('verify', '--repair')}.`],

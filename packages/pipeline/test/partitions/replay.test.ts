@@ -104,7 +104,7 @@ describe('a replay over partitions', () => {
 
   it('resumes each partition after an interruption, including a finished one', async () => {
     let starts = 0;
-    const options = { onReplayStart: () => (starts += 1) };
+    const options = { onReplayStart: () => (starts += 1), onPartialReplay: 'warn' } as const;
     const first = harness.process([], options);
     harness.group.append(2, 'd');
     harness.handle = (call) => (call.event.key === 'd' ? call.end.promise : undefined);

@@ -331,11 +331,12 @@ describe('a replay beside an owner that does not report', () => {
 describe('a replay', () => {
   it('whose process has died is finished by the owner, without onReplayStart', async () => {
     const onReplayStart = (): number => cluster.effects.push('truncate');
-    await cluster.start({ onReplayStart });
+    const options = { onReplayStart, onPartialReplay: 'warn' } as const;
+    await cluster.start(options);
     const offsets = cluster.store();
     const dead = cluster.block('replay a1');
     const handle: Handler = () => dead.promise;
-    await replayOn(cluster.define({ offsets, onReplayStart, handle }), { key: 'a' });
+    await replayOn(cluster.define({ ...options, offsets, handle }), { key: 'a' });
     await offsets.close();
     cluster.gates.clear();
     cluster.gates.set('the dead process', dead);
@@ -351,7 +352,7 @@ describe('a replay', () => {
     'of $first keeps a half rebuilt key held when its restart with $second fails',
     async ({ first, second }) => {
       const onReplayStart = vi.fn(() => cluster.effects.push('a is cleared'));
-      const owner = await cluster.start({ onReplayStart });
+      const owner = await cluster.start({ onReplayStart, onPartialReplay: 'warn' });
       cluster.failing.add('replay a3');
       await replayOn(owner, first);
       cluster.failing.clear();

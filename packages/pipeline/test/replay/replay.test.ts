@@ -222,7 +222,10 @@ describe('a replay', () => {
 describe('a dry run', () => {
   it('counts, calls no handler, and saves nothing', async () => {
     const harness = new ReplayHarness();
-    await using pipeline = harness.define({ onReplayStart: () => harness.seen.push('hook') });
+    await using pipeline = harness.define({
+      onReplayStart: () => harness.seen.push('hook'),
+      onPartialReplay: 'warn',
+    });
     const replay = await pipeline.replay({ from: 'earliest', type: 'odd', dryRun: true });
     expect(await replay.finished).toMatchObject({
       dryRun: true,

@@ -201,6 +201,7 @@ describe('onReplayStart', () => {
     await using pipeline = harness.define({
       concurrency: 1,
       onReplayStart,
+      onPartialReplay: 'warn',
       handle: ({ id }) => {
         harness.seen.push(id);
         void pipeline.stop();
@@ -213,7 +214,7 @@ describe('onReplayStart', () => {
     await (
       await opening
     ).finished;
-    await using again = harness.define({ onReplayStart });
+    await using again = harness.define({ onReplayStart, onPartialReplay: 'warn' });
     await (
       await again.replay({ from: { position: position(7) } })
     ).finished;
@@ -252,6 +253,7 @@ describe('onReplayStart', () => {
     const starts: unknown[] = [];
     await using pipeline = new ReplayHarness().define({
       onReplayStart: ({ key, type }) => starts.push({ key, type }),
+      onPartialReplay: 'warn',
     });
     for (const filter of [{}, { key: 'a', type: 'odd' }])
       await (

@@ -30,7 +30,6 @@ const strict = (schema: z.ZodType = STRICT): Handler =>
 function define(options: object): Pipeline {
   const pipeline = definePipeline({
     name: 'shop',
-    defaults: '0.6',
     source,
     offsets: memoryOffsets({ storage }),
     deadLetters: sql.store({ state: false }),
@@ -99,29 +98,20 @@ describe('a new owner', () => {
     return strict()(one, ctx);
   };
 
-  test.each([
-    ['0.6', ['payload1', 'payload4', 'type2']],
-    [undefined, []],
-  ])(
-    "with the defaults %s retries %j, and no key that is the handler's to decide",
-    async (defaults, expected) => {
-      await deploy(old, { defaults });
-      await write(['payload', {}], ['type', {}, 'refunded'], ['own', GOOD], ['payload', GOOD], ['own', {}]);
-      await deploy(note, { defaults });
-      expect(handled.toSorted()).toEqual(expected);
-    },
-  );
+  test("retries the keys that a route has refused, and no key that is the handler's to decide", async () => {
+    await deploy(old);
+    await write(['payload', {}], ['type', {}, 'refunded'], ['own', GOOD], ['payload', GOOD], ['own', {}]);
+    await deploy(note);
+    expect(handled.toSorted()).toEqual(['payload1', 'payload4', 'type2']);
+  });
 
-  test.each(['0.7', '0.6', undefined])(
-    'with the defaults %s retries a key whose stripped field would have been sent',
-    async (defaults) => {
-      const sending = { schema: z.object({}), handle: refuseChangedPayload };
-      await deploy(route({ paid: sending }, { unknown: 'fail' }), { defaults });
-      await write(['a', GOOD], ['a', GOOD]);
-      await deploy(note, { defaults });
-      expect(handled).toEqual(['a1', 'a2']);
-    },
-  );
+  test('retries a key whose stripped field would have been sent', async () => {
+    const sending = { schema: z.object({}), handle: refuseChangedPayload };
+    await deploy(route({ paid: sending }, { unknown: 'fail' }));
+    await write(['a', GOOD], ['a', GOOD]);
+    await deploy(note);
+    expect(handled).toEqual(['a1', 'a2']);
+  });
 
   test('tries each key only once, and leaves a skipped event alone', async () => {
     const first = await deploy(old);

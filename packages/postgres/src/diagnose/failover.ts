@@ -46,7 +46,7 @@ function failoverVerdict(facts: PostgresFacts): Verdict | null {
       ? pass(`${seen}, and ${cause}; onGap: 'repair' repairs the gap after a failover if that is safe`)
       : warn(
           `${seen}, and ${cause}, so a failover stops the pipeline (onGap: 'stop')`,
-          `Set onGap: 'repair', which needs history. To keep the slot instead: ${remedy}`,
+          `Set onGap: 'repair'. To keep the slot instead: ${remedy}`,
         );
   if (ours.failover === null)
     return wouldLose(

@@ -2,8 +2,8 @@ import { PostgresSourceError } from '../config/errors.js';
 import { formatLsn, type Lsn } from '../position/lsn.js';
 
 const REMEDY =
-  'Released WAL cannot be recovered. To replay such a range in future, add history: ' +
-  "{} to the config, or retain WAL with the source's option retention: " +
+  'Released WAL cannot be recovered. To replay such a range in future, raise history.retention, ' +
+  "or retain WAL with the source's option retention: " +
   '{ age, bytes }. To deliver the rows that are still in the table, use a new pipeline ' +
   "with start: 'snapshot'.";
 

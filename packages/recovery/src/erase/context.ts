@@ -1,4 +1,11 @@
-import type { DeadLetterStoreClient, IdListStore, Logger, OutboxPruner, RemedyLike } from '@strandline/core';
+import {
+  KEEP_HISTORY,
+  type DeadLetterStoreClient,
+  type IdListStore,
+  type Logger,
+  type OutboxPruner,
+  type RemedyLike,
+} from '@strandline/core';
 import {
   PipelineError,
   type CompleteHistory,
@@ -32,7 +39,7 @@ export function requireErasable({ source, partitioned, history }: PipelineConfig
     throw new PipelineError(
       'PIPELINE_CONFIG',
       'The pipeline has no history, in which an erasure is recorded.',
-      'Add history: {} beside deadLetters, and start the pipeline once.',
+      KEEP_HISTORY,
     );
 }
 

@@ -23,7 +23,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     throw new PipelineError(
       'REPLAY_CONFIG',
       'A replay of several keys needs the history of a Postgres, MySQL or MariaDB source.',
-      'Add history: {} beside deadLetters, or replay one key at a time with key (--key).',
+      'Replay one key at a time with key (--key).',
     );
   const holdsLiveEvents = request.isLive && !request.dryRun;
   // A strict replay through a named handler stops no live events, but its holds still show which keys are half rebuilt.

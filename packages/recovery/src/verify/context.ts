@@ -1,4 +1,5 @@
 import {
+  KEEP_HISTORY,
   advise,
   asSentence,
   strandline,
@@ -67,10 +68,7 @@ export async function openContext(
   if (source.given.outbox === undefined || source.recovery === undefined) throw noTable();
   const [{ history }, lists] = [config, listsOf(config)];
   if (history === undefined || deadLetters === undefined || lists === undefined)
-    throw unavailable(
-      'it keeps no history of what was delivered',
-      'Add history: {} beside deadLetters; rows committed after the next start can then be verified.',
-    );
+    throw unavailable('it keeps no history of what was delivered', KEEP_HISTORY);
   const request = { pipeline, signal, log };
   const recovery = await source.recovery(request);
   const outbox = await source.outbox(request);
@@ -145,7 +143,7 @@ export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Pro
   if (progress.isCommitted && records.some(({ identity }) => recordsOf(identity).historyMark === undefined))
     throw unavailable(
       'its last owner did not record history',
-      'Run every process with history: {}; rows committed after that can be verified.',
+      'Start the pipeline with this release; rows committed after that can be verified.',
     );
   return { ...offset, progress, saved, behind, ...(former && { former }) };
 }

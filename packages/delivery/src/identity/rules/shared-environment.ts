@@ -63,11 +63,7 @@ function sharedStore(intent: Intent, facts: Facts, database: Database): Objectio
     // A store that follows from the URL cannot be shared, so it is a copy.
     ...(config.hasOwnStore
       ? movedOrCopied(config.pipeline, MOVED)
-      : separateOr(
-          database.name,
-          MOVED_HERE,
-          advise`${MOVED} Without a history, set the offset with --force instead.`,
-        )),
+      : separateOr(database.name, MOVED_HERE, MOVED)),
   };
 }
 

@@ -1,4 +1,4 @@
-import { advise, makePasteable, strandline, type Duration } from '@strandline/core';
+import { KEEP_HISTORY, advise, makePasteable, strandline, type Duration } from '@strandline/core';
 import { duration } from '@strandline/core/schemas';
 import { pause } from '@strandline/core/timing';
 import {
@@ -180,7 +180,7 @@ export class Waiters {
     return new PipelineError(
       'PIPELINE_CONFIG',
       `waitFor needs the history, and the pipeline ${this.#context.name} has none.`,
-      'Add history: {} beside deadLetters, and restart the pipeline.',
+      KEEP_HISTORY,
     );
   }
 

@@ -242,7 +242,7 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
     throw new PipelineError(
       'REPLAY_CONFIG',
       'A rebuild needs the history of a Postgres, MySQL or MariaDB source.',
-      advise`Add history: {} beside deadLetters. For another source, run ${REPLAY_ALL}.`,
+      advise`Without it, run ${REPLAY_ALL}.`,
     );
   if (keys?.length === 0) throw noKeys();
   const selection = key === undefined ? {} : { key: undefined, keys: [key] };
