@@ -1,6 +1,5 @@
 # Identifies the saved offset, the slot and the publication. Do not change it after the first run.
 name: shop
-defaults: '0.7'
 
 source:
   postgres:

@@ -4,7 +4,6 @@ import { definePipeline, env, fileOffsets, postgres, type LoadHandlers, type Pip
 export function totalsPipeline(load: LoadHandlers): Pipeline {
   return definePipeline({
     name: 'totals',
-    defaults: '0.7',
     source: postgres({ url: env('STRANDLINE_DATABASE_URL'), outbox: { preset: 'strandline' } }),
     offsets: fileOffsets({ directory: './offsets' }),
     onGap: 'repair',

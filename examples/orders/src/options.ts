@@ -10,7 +10,6 @@ pool.on('error', () => undefined);
 /** The options that both pipelines share. */
 export function commonOptions(): Omit<PipelineOptions, 'name' | 'handle'> {
   return {
-    defaults: '0.7',
     source: postgres({
       url,
       outbox: { table: 'order_outbox', id: 'id', key: 'order_id', type: 'type', payload: 'payload' },

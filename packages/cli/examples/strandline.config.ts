@@ -2,7 +2,6 @@ import { definePipeline, env, postgres, redisOffsets } from 'strandline';
 
 export default definePipeline({
   name: 'order-mails',
-  defaults: '0.7',
   source: postgres({
     url: env('DATABASE_URL', 'postgres://localhost/shop'),
     outbox: { table: 'outbox', id: 'id', key: 'order_id', type: 'type', payload: 'payload' },

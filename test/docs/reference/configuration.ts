@@ -10,7 +10,7 @@ export const ENTRIES: readonly string[] = [
 ];
 
 const FIRST_NEEDS = `
-Most pipelines need only the [six options that \`init\` writes](#what-init-writes), one or two [more](#often-added), and these exports of
+Most pipelines need only the [five options that \`init\` writes](#what-init-writes), one or two [more](#often-added), and these exports of
 \`strandline\`:
 `;
 
@@ -73,7 +73,7 @@ const SECTIONS: readonly Section[] = [
       'LoadingPipelineOptions',
     ),
     topics: {
-      'What init writes': ['name', 'defaults', 'source', 'offsets', 'onGap', 'handle'],
+      'What init writes': ['name', 'source', 'offsets', 'onGap', 'handle'],
       'Often added': [
         'concurrency',
         'handlerTimeout',
@@ -88,6 +88,7 @@ const SECTIONS: readonly Section[] = [
       'Speed and memory': ['batch', 'threads', 'window', 'maxPerKey', 'overflow', 'commitInterval'],
       Replays: ['history', 'handlers', 'onPartialReplay', 'startFrom'],
       'Logs and shutdown': ['log', 'logKeys', 'drainTimeout'],
+      Obsolete: ['defaults'],
     },
   },
   group('batch', 'BatchOptions'),
