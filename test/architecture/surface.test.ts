@@ -36,27 +36,24 @@ test('the command exits past its table of codes only for a signal', () => {
   expect(exits).toEqual(['.exit(code),', '.exit(128 + constants.signals[name]);']);
 });
 
-test('every release has programs', () => {
+test('the latest release has programs', () => {
   const { version } = JSON.parse(read('package.json')) as { version: string };
-  const releases = read('CHANGELOG.md')
-    .replace(`## ${version} (unreleased)`, '')
-    .match(/(?<=^## )\d\S+/gm);
-  expect(releases).toContain('0.1.0');
-  const without = releases?.filter((release) => !PROGRAMS.some((name) => name.startsWith(`${release}/`)));
-  expect(without, 'see test/surface/README.md').toEqual([]);
+  const [latest = ''] =
+    read('CHANGELOG.md')
+      .replace(`## ${version} (unreleased)`, '')
+      .match(/(?<=^## )\d\S+/m) ?? [];
+  const programs = PROGRAMS.filter((name) => name.startsWith(`${latest}/`));
+  expect(programs, 'see test/surface/README.md').not.toEqual([]);
 });
 
-describe.each([
+test.each([
   ['5.9', '../surface'],
   ['7', '../..'],
-])('the programs of earlier releases compile with TypeScript %s', { timeout: 300_000 }, (_, home) => {
+])('the released types compile with TypeScript %s', { timeout: 300_000 }, (_, home) => {
   const tsc = path.resolve(import.meta.dirname, home, 'node_modules/typescript/bin/tsc');
   const cwd = path.resolve(import.meta.dirname, '../surface/programs');
-
-  test.each(['tsconfig.json', 'tsconfig.exact.json', 'tsconfig.loose.json'])('and %s', (config) => {
-    const { stdout, status } = spawnSync(process.execPath, [tsc, '-p', config], { cwd, encoding: 'utf8' });
-    expect([stdout, status]).toEqual(['', 0]);
-  });
+  const { stdout, status } = spawnSync(process.execPath, [tsc, '-p', '.'], { cwd, encoding: 'utf8' });
+  expect([stdout, status]).toEqual(['', 0]);
 });
 
 describe('the comparison of types', () => {

@@ -52,7 +52,7 @@ describe.each(kinds)('%s as a dead-letter store', (kind) => {
   for (const { name, run } of deadLetterStoreSuite(setUp)) test(name, run);
 });
 
-// These are not in the exported suite, which a store that was written for 0.3.0 must still pass.
+// These are not in the exported suite, so that a user's store need not keep such a series.
 describe.each(kinds)('the crash record in %s', (kind) => {
   const fence = (epoch: number) => ({ pipeline: 'shop', epoch });
   const record = (inARow: number, suspect: string | null = null) => ({

@@ -14,7 +14,7 @@ import { AdminError } from './errors.js';
 import { checkTokens, type AccessRules } from './guard/access.js';
 import { guard } from './guard/guard.js';
 import { healthRoutes } from './health/routes.js';
-import { HealthWatch } from './health/watch.js';
+import { healthOf } from './health/verdict.js';
 import { SampleHistory } from './live/history.js';
 import { Reports } from './live/reports.js';
 import { LiveStream } from './live/stream.js';
@@ -54,7 +54,6 @@ export class AdminApp {
   readonly hasApi: boolean;
   readonly listener: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
   readonly #log: Logger;
-  readonly #watch: HealthWatch;
   readonly #history: SampleHistory;
   readonly #live: LiveStream;
   readonly #metrics: AppOptions['metrics'];
@@ -65,8 +64,8 @@ export class AdminApp {
     this.#metrics = options.metrics;
     checkTokens({ admin: options.token, wait: options.waitToken });
     this.hasApi = options.token !== undefined;
-    this.#watch = new HealthWatch(pipelines, stalledAfter);
-    const health: ApiDependencies['health'] = (pipeline) => this.#watch.health(pipeline);
+    if (stalledAfter !== undefined) for (const pipeline of pipelines) pipeline.setStalledAfter(stalledAfter);
+    const health: ApiDependencies['health'] = (pipeline) => healthOf(pipeline.status(), pipeline.details());
     this.#history = new SampleHistory(pipelines, log);
     const history = this.#history;
     const deps: ApiDependencies = {
@@ -93,13 +92,11 @@ export class AdminApp {
 
   /** Begins to sample the pipelines. */
   start(): void {
-    this.#watch.start();
     if (this.hasApi) this.#history.start();
   }
 
   /** Also ends the live streams, which would keep a server from closing. Idempotent. */
   stop(): void {
-    this.#watch.stop();
     this.#history.stop();
     this.#live.stop();
     this.#metrics?.close?.();

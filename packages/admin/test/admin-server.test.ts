@@ -2,16 +2,27 @@ import type { Pipeline, PipelineStatus } from '@strandline/pipeline';
 import { Server } from 'node:net';
 import pino from 'pino';
 import { afterEach, expect, test, vi } from 'vitest';
+import { NO_TRENDS } from '../../delivery/src/status/instance-details.js';
 import { AdminServer, parseAddress } from '../src/index.js';
-import { statusWith } from './statuses.js';
+import { detailsOf, NO_TOTALS, statusWith } from './statuses.js';
 
 const servers: AdminServer[] = [];
 const log = pino({ level: 'silent' });
 
 /** A stub with only the members that health checks and sampling use. */
 function pipelineWith(status: () => PipelineStatus): Pipeline {
-  const nothing = { admitted: 0, settled: 0, retries: 0, unsettled: 0, bytes: 0, source: null, oldest: null };
-  return { name: 'orders', status, totals: () => nothing, details: () => nothing } as unknown as Pipeline;
+  let stalledAfter = 60;
+  return {
+    name: 'orders',
+    status,
+    totals: () => NO_TOTALS,
+    // Any unsettled event has been stalled for a second.
+    details: () => ({
+      ...detailsOf(status()),
+      trends: { ...NO_TRENDS, stalledAfter, stalledFor: Math.min(1, status().unsettled) },
+    }),
+    setStalledAfter: (milliseconds: number) => (stalledAfter = milliseconds / 1_000),
+  } as unknown as Pipeline;
 }
 
 afterEach(async () => {
@@ -52,11 +63,9 @@ test('/livez passes during start-up, and the other probes pass once the pipeline
   expect(await getJson(`${url}/healthz`)).toMatchObject([200, { status: 'ok' }]);
 });
 
-test('a stalled pipeline is ready but not healthy', async () => {
+test('a pipeline that is stalled for stalledAfter is ready but not healthy', async () => {
   const url = await serving(() => statusWith({ unsettled: 1, halted: 1 }), 1);
-  await vi.waitFor(async () => {
-    expect(await getJson(`${url}/healthz`)).toMatchObject([503, { status: 'failing' }]);
-  }, 10_000);
+  expect(await getJson(`${url}/healthz`)).toMatchObject([503, { status: 'failing' }]);
   expect(await getJson(`${url}/readyz`)).toMatchObject([200, { status: 'ok' }]);
 });
 

@@ -1,24 +1,18 @@
 import type { PipelineStatus } from '@strandline/pipeline';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import { TrendMonitor } from '../../delivery/src/status/trends.js';
 import { healthRoutes } from '../src/health/routes.js';
-import { HealthWatch } from '../src/health/watch.js';
+import { healthOf } from '../src/health/verdict.js';
 import { detailsOf, statusWith } from './statuses.js';
-
-afterEach(() => {
-  vi.useRealTimers();
-});
 
 /** Returns the probes' responses after two minutes of these statuses. */
 async function after(statusAt: (second: number) => Partial<PipelineStatus>) {
-  vi.useFakeTimers();
-  const start = Date.now();
-  const status = (): PipelineStatus => statusWith(statusAt(Math.round((Date.now() - start) / 1_000)));
-  const pipeline = { status, details: () => detailsOf(status()) };
-  const watch = new HealthWatch([pipeline], 60_000);
-  watch.start();
-  vi.advanceTimersByTime(120_000);
-  watch.stop();
-  const routes = healthRoutes(() => [watch.health(pipeline)]);
+  const monitor = new TrendMonitor();
+  for (let second = 1; second <= 120; second += 1)
+    monitor.sample(statusWith(statusAt(second)), second * 1_000);
+  const status = statusWith(statusAt(120));
+  const details = { ...detailsOf(status), trends: monitor.trends(120_000) };
+  const routes = healthRoutes(() => [healthOf(status, details)]);
   const codes: number[] = [];
   for (const path of ['/livez', '/readyz', '/healthz']) codes.push((await routes.request(path)).status);
   return { codes, body: (await (await routes.request('/healthz')).json()) as { degraded: boolean } };

@@ -1,7 +1,6 @@
 import type { PipelineStatus } from '@strandline/pipeline';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { healthOf } from '../src/health/verdict.js';
-import { HealthWatch } from '../src/health/watch.js';
 import { detailsOf, statusWith } from './statuses.js';
 
 const STANDBY = { state: 'standby', owned: false, source: null } as const;
@@ -64,14 +63,4 @@ test('health has no key and no error message', () => {
     'KEYS_FAILING',
   ]);
   expect(JSON.stringify(health)).not.toContain('secret');
-});
-
-test('stalledAfter is passed to the pipeline, whose report carries it to other processes', () => {
-  const pipeline = {
-    status: statusWith,
-    details: () => detailsOf(statusWith()),
-    setStalledAfter: vi.fn<(milliseconds: number) => void>(),
-  };
-  expect(new HealthWatch([pipeline], 5_000).health(pipeline).ready).toBe(true);
-  expect(pipeline.setStalledAfter).toHaveBeenCalledExactlyOnceWith(5_000);
 });

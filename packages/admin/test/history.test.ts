@@ -3,6 +3,7 @@ import pino from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { SampleHistory, type Sampled } from '../src/live/history.js';
 import { Latencies } from '../src/live/latencies.js';
+import { NO_TOTALS } from './statuses.js';
 
 const log = pino({ level: 'silent' });
 
@@ -15,7 +16,7 @@ afterEach(() => {
 
 /** A pipeline whose counters the test sets. */
 function sampled(name: string) {
-  const figures = { admitted: 0, settled: 0, retries: 0, unsettled: 0, bytes: 0 };
+  const figures = { ...NO_TOTALS, unsettled: 0, bytes: 0 };
   const pipeline = {
     name,
     totals: () => figures,

@@ -1,10 +1,10 @@
-import { shortKey, type Pipeline } from '@strandline/pipeline';
+import { NO_DETAILS, shortKey, type Pipeline } from '@strandline/pipeline';
 import { StrandlineError } from '@strandline/core';
 import { connect } from 'node:net';
 import pino from 'pino';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { AdminServer, parseAddress } from '../src/index.js';
-import { statusWith } from './statuses.js';
+import { NO_TOTALS, statusWith } from './statuses.js';
 
 const TOKEN = 'a-token';
 const READERS = 50;
@@ -25,9 +25,12 @@ function pipelineThat(overrides: object = {}): Pipeline {
   return {
     name: 'orders',
     status: statusWith,
-    details: () => ({}),
-    totals: () => ({}),
+    log,
+    details: () => NO_DETAILS,
+    totals: () => NO_TOTALS,
+    resolveKey: (key: string) => Promise.resolve(key),
     deadLetters: null,
+    history: null,
     source: { name: 'a source' },
     offsets: { name: 'a store' },
     key: (key: string) => Promise.resolve({ key }),
@@ -264,7 +267,7 @@ describe('the live stream', () => {
     let fails = false;
     const details = (): object => {
       if (fails) throw new Error('status unavailable');
-      return {};
+      return NO_DETAILS;
     };
     const url = await serving(pipelineThat({ details }));
     const reader = (await send(`${url}/api/v1/live`)).body?.getReader();

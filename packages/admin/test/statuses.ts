@@ -1,6 +1,15 @@
 import { NO_DETAILS, type InstanceDetails, type PipelineStatus } from '@strandline/pipeline';
 
 /** The status of an idle, healthy pipeline. */
+/** The counters that the console samples. */
+export const NO_TOTALS = {
+  admitted: 0,
+  settled: 0,
+  retries: 0,
+  succeeded: 0,
+  lettersStored: { overflow: 0 },
+};
+
 export function statusWith(overrides: Partial<PipelineStatus> = {}): PipelineStatus {
   return {
     repairing: false,

@@ -35,6 +35,7 @@ function pipeline(offsets: Partial<PipelineOffsets>, source: Partial<Source>): S
       ...offsets,
     } as PipelineOffsets,
     source: { inspect: () => Promise.reject(unreachable), ...source } as Source,
+    bookmarks: { diagnose: () => Promise.resolve([]) } as unknown as ScriptedPipeline['bookmarks'],
   });
 }
 

@@ -6,7 +6,7 @@ import { SAVED_AS } from './saved-as.js';
 import { tempFolder } from './temp-folder.js';
 
 /** The minimal shape of an exported pipeline, without importing strandline. */
-const PIPELINE = `{ name: 'orders', start() {}, stop() {}, status() {}, finished: Promise.resolve() }`;
+const PIPELINE = `{ name: 'orders', start() {}, stop() {}, status() {}, erase() {}, finished: Promise.resolve() }`;
 
 const names = (pipelines: readonly { name: string }[]): string[] => pipelines.map(({ name }) => name);
 
@@ -144,6 +144,7 @@ describe('CLI_CONFIG_INVALID says what the default export is', () => {
     ['is a promise', `export default Promise.resolve(${PIPELINE});`],
     ['is an object without name, start(), stop(), status(), finished', `export default {};`],
     ['is an object without stop()', `export default { ...${PIPELINE}, stop: 1 };`],
+    ['a release of strandline before 0.7.0', `export default { ...${PIPELINE}, erase: undefined };`],
     ['is an empty list', `export default [];`],
     ['[1], is a number', `export default [${PIPELINE}, 1];`],
     ['has two pipelines named orders', `const p = ${PIPELINE}; export default [p, { ...p }];`],

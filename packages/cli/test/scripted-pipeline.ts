@@ -1,4 +1,4 @@
-import type { Finding, PipelineOffsets, Source } from '@strandline/core';
+import type { DiagnosisRequest, Finding, PipelineOffsets, Source } from '@strandline/core';
 import type { Pipeline, PipelineStatus } from '@strandline/pipeline';
 
 /** A fake pipeline that records its calls. The test controls when it starts and ends. */
@@ -6,6 +6,7 @@ export class ScriptedPipeline implements Pipeline {
   readonly name: string;
   readonly calls: string[] = [];
   readonly deadLetters = null;
+  readonly history = null;
   readonly source!: Source;
   readonly offsets!: PipelineOffsets;
   readonly offset!: Pipeline['offset'];
@@ -13,6 +14,8 @@ export class ScriptedPipeline implements Pipeline {
   readonly control!: Pipeline['control'];
   readonly log!: Pipeline['log'];
   readonly destroy!: Pipeline['destroy'];
+  readonly erase!: Pipeline['erase'];
+  readonly setStalledAfter!: Pipeline['setStalledAfter'];
   readonly errors!: Pipeline['errors'];
   readonly retryAll!: Pipeline['retryAll'];
   readonly waitFor!: Pipeline['waitFor'];
@@ -61,6 +64,14 @@ export class ScriptedPipeline implements Pipeline {
 
   diagnose(): readonly Finding[] {
     return [];
+  }
+
+  async diagnoseSource(request: DiagnosisRequest): Promise<readonly Finding[]> {
+    return (await this.source.diagnose?.(request)) ?? [];
+  }
+
+  diagnoseStores(): Promise<readonly Finding[]> {
+    return Promise.resolve([]);
   }
 
   prune(): Promise<never> {

@@ -194,16 +194,14 @@ test('a name of digits keeps every digit', async () => {
     expect((await load(CONFIG.replace('orders', name))).names).toEqual(['007']);
 });
 
-test("${partition} is the relay's own, unless a file without partitions has such a variable", async () => {
+test("${partition} is the relay's own, even beside a variable of that name", async () => {
   const relay = (fields: string): string =>
     CONFIG.replace(/webhook:.*/, `relayNats: { url: 'nats://h', ${fields} }`);
   const subjectIn = (fields: string): unknown => readYaml(write(`{ ${fields} }`)).textAt(['subject']);
   expect((await load(relay('subject: o.${partition}, partitions: ${Y_UNSET:-4}'))).error).toBe('');
   expect((await load(relay('subject: o.${partition}'))).error).toContain('only with the option partitions');
-  expect(subjectIn('subject: o.${partition:-3}')).toBe('o.3');
   vi.stubEnv('partition', '7');
   expect(subjectIn('subject: o.${partition}, partitions: 4')).toBe('o.${partition}');
-  expect(subjectIn('subject: o.${partition}')).toBe('o.7');
 });
 
 test('a reference is replaced by a value, never by YAML', () => {

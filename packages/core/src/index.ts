@@ -113,7 +113,7 @@ export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from '
 export type { KeyMapping, KeyMappingStore } from './ports/source/key-mapping.js';
 export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './errors/causes.js';
 export { copyEvent, originalOf } from './events/event-copy.js';
-export { markAsRouter, routerKindOf, type UntypedTransaction } from './handler/router-mark.js';
+export { markAsRouter, routerKindOf } from './handler/router-mark.js';
 export { keepingOrder } from './handler/keeping-order.js';
 export type { Mistake } from './handler/mistake.js';
 export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './events/lazy-event.js';

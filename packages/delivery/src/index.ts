@@ -141,7 +141,6 @@ export { rootCausesOf, type RootCause } from './status/root-causes.js';
 export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
 export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
 export type { StrandView } from './status/strand-view.js';
-export { TrendMonitor } from './status/trends.js';
 export { inOwnContext } from './support/call-origin.js';
 export {
   completeHistory,

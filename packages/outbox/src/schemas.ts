@@ -25,25 +25,8 @@ export type EventOf<Schemas> = [Schemas] extends [EventSchemas]
     }[keyof Schemas & string]
   : NewEvent;
 
-/* oxlint-disable typescript/no-explicit-any -- see GivenEvent */
-
-/**
- * The event parameter of a function that takes `schemas`. A map with any names takes every `NewEvent`.
- *
- * TypeScript compares overloads with `any` for `Schemas`. That signature must accept every event, or `Parameters<typeof insertEvent>`
- * is `never`. It must also fit a wrapper that takes only `EventOf<any>`. Only `any` does both.
- */
-export type GivenEvent<Schemas> =
-  | EventOf<Schemas>
-  | (0 extends 1 & Schemas ? any : string extends keyof Schemas ? UntypedEvent : never);
-
-/** It accepts every `NewEvent`, but unlike that type adds no `undefined` to the `type` of `EventOf`, and nothing to its `payload`. */
-interface UntypedEvent extends Omit<NewEvent, 'type' | 'payload'> {
-  readonly type?: any;
-  readonly payload?: any;
-}
-
-/* oxlint-enable typescript/no-explicit-any */
+/** The event parameter of a function that takes `schemas`. A map with any names takes every `NewEvent`. */
+export type GivenEvent<Schemas> = EventOf<Schemas> | (string extends keyof Schemas ? NewEvent : never);
 
 export const schemasSchema = z
   .record(

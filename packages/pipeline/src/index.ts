@@ -22,7 +22,6 @@ export {
   shortKey,
   summariesOf,
   splitHolds,
-  TrendMonitor,
   type BatchHandler,
   type BatchMessage,
   type BatchOptions,

@@ -1,20 +1,9 @@
 import './bundle-require.js';
-import { recognizeAcrossCopies } from '@strandline/core';
-import { InboxEndedError, InboxError } from '@strandline/handlers/inbox';
-import { BrokerError, BrokerRefusedError } from '@strandline/handlers/relay';
-import { WebhookError, WebhookRefusedError } from '@strandline/handlers/webhook';
-import { RelayError, RelayRefusedError } from '@strandline/kafka/relay';
-import { KafkaSourceError } from '@strandline/kafka/source';
-import { MysqlSourceError } from '@strandline/mysql';
-import { InvalidEventError, PipelineError } from '@strandline/pipeline';
-import { PostgresSourceError } from '@strandline/postgres';
-import { LettersError } from '@strandline/stores/sql';
 
-// An `as` below keeps the name under which a type was first released.
 export { setup, type SetupOptions, type SetupReport } from '@strandline/cli/setup';
 export {
   DeferError,
-  OwnershipLostError,
+  type OwnershipLostError,
   PermanentError,
   StrandlineError,
   type RemedyCommand,
@@ -22,17 +11,11 @@ export {
   type Controls,
   type DeadLetter,
   type DeadLetterStoreClient,
-  /** @deprecated Use `DeadLetterStoreClient`. */
-  type DeadLetterStoreClient as DeadLetterDesk,
   type DeadLetterStore,
   type Duration,
   type HeldKey,
   type DeadLetterCounts,
-  /** @deprecated Use `DeadLetterCounts`. */
-  type DeadLetterCounts as LetterCounts,
   type DeadLetterFilter,
-  /** @deprecated Use `DeadLetterFilter`. */
-  type DeadLetterFilter as LetterFilter,
   type Logger,
   type MigrationReport,
   type OffsetStore,
@@ -45,12 +28,12 @@ export {
   type Source,
   type Transaction,
 } from '@strandline/core';
-export { deadLetterDesk, deadLetters, LettersError, type DeadLettersOptions } from '@strandline/stores/sql';
+export { deadLetters, type LettersError, type DeadLettersOptions } from '@strandline/stores/sql';
 export {
   batchInbox,
   inbox,
-  InboxEndedError,
-  InboxError,
+  type InboxEndedError,
+  type InboxError,
   type BatchEffect,
   type Effect,
   type InboxAdapter,
@@ -58,8 +41,8 @@ export {
   type TransactionOf,
 } from '@strandline/handlers/inbox';
 export {
-  BrokerError,
-  BrokerRefusedError,
+  type BrokerError,
+  type BrokerRefusedError,
   relayNats,
   relayPubsub,
   relayRabbitmq,
@@ -85,10 +68,9 @@ export { redisOffsets } from '@strandline/stores/redis';
 export {
   definePipeline,
   env,
-  hashedKey,
-  InvalidEventError,
+  type InvalidEventError,
   listen,
-  PipelineError,
+  type PipelineError,
   route,
   routeEffect,
   stringifyJson,
@@ -97,14 +79,10 @@ export {
   type BatchOptions,
   type BatchPipelineOptions,
   type BookmarkClient,
-  /** @deprecated Use `BookmarkClient`. */
-  type BookmarkClient as BookmarkDesk,
   type BookmarkView,
   type BreakerOptions,
   type BreakerStatus,
   type ControlClient,
-  /** @deprecated Use `ControlClient`. */
-  type ControlClient as ControlDesk,
   type FilterOption,
   type GroupsOptions,
   type GroupsStatus,
@@ -115,12 +93,8 @@ export {
   type KeyView,
   type InstanceDetails,
   type DeadLetterPageOptions,
-  /** @deprecated Use `DeadLetterPageOptions`. */
-  type DeadLetterPageOptions as LetterPage,
   type LogKeys,
   type OffsetClient,
-  /** @deprecated Use `OffsetClient`. */
-  type OffsetClient as OffsetDesk,
   type OffsetMove,
   type FormerOffsetView,
   type OffsetView,
@@ -135,8 +109,6 @@ export {
   type RetriedKeys,
   type Pipeline,
   type DeadLetterClient,
-  /** @deprecated Use `DeadLetterClient`. */
-  type DeadLetterClient as PipelineDesk,
   type PipelineOptions,
   type PipelineStatus,
   type HistoryClient,
@@ -147,8 +119,6 @@ export {
   type KeyEvents,
   type RecordedEvent,
   type PruneStatus,
-  /** @deprecated Use `PruneStatus`. */
-  type PruneStatus as PruneFigures,
   type PruneOptions,
   type PruneReport,
   type PruneRequest,
@@ -188,14 +158,12 @@ export {
   type ThreadsStatus,
   type Totals,
   type HandlerCall,
-  /** @deprecated Use `HandlerCall`. */
-  type HandlerCall as Turn,
   type TypedEvent,
 } from '@strandline/pipeline';
 export {
   relayKafka,
-  RelayError,
-  RelayRefusedError,
+  type RelayError,
+  type RelayRefusedError,
   type Compression,
   type Converter,
   type HeadersRule,
@@ -207,7 +175,7 @@ export {
 } from '@strandline/kafka/relay';
 export {
   kafka,
-  KafkaSourceError,
+  type KafkaSourceError,
   type KafkaOptions,
   type KafkaSourceErrorCode,
   type RecordOptions,
@@ -222,10 +190,10 @@ export type {
   OutboxesOptions,
   OutboxTableOptions,
 } from '@strandline/source-kit';
-export { mysql, MysqlSourceError, type MysqlOptions, type MysqlSourceOptions } from '@strandline/mysql';
+export { mysql, type MysqlSourceError, type MysqlOptions, type MysqlSourceOptions } from '@strandline/mysql';
 export {
   postgres,
-  PostgresSourceError,
+  type PostgresSourceError,
   type OutboxMessageOptions,
   type PostgresOptions,
   type RetentionOptions,
@@ -234,8 +202,8 @@ export { mysqlPoolOptions, postgresPoolOptions } from '@strandline/sql';
 export {
   webhook,
   webhookBatch,
-  WebhookError,
-  WebhookRefusedError,
+  type WebhookError,
+  type WebhookRefusedError,
   type BatchWebhookHandler,
   type BatchWebhookOptions,
   type WebhookErrorCode,
@@ -244,22 +212,3 @@ export {
   type WebhookOptions,
   type WebhookTlsOptions,
 } from '@strandline/handlers/webhook';
-
-// The classes of the core do this themselves, because a thread tests for them without loading this module.
-const errorClasses = {
-  BrokerError,
-  BrokerRefusedError,
-  InboxEndedError,
-  InboxError,
-  InvalidEventError,
-  KafkaSourceError,
-  LettersError,
-  MysqlSourceError,
-  PipelineError,
-  PostgresSourceError,
-  RelayError,
-  RelayRefusedError,
-  WebhookError,
-  WebhookRefusedError,
-};
-for (const [name, type] of Object.entries(errorClasses)) recognizeAcrossCopies(type, name);

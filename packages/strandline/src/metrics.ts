@@ -1,10 +1,8 @@
 /** `strandline/metrics`: apart from `strandline`, so that who takes no metrics loads no library for them. */
 import './bundle-require.js';
-import { recognizeAcrossCopies } from '@strandline/core';
-import { MetricsError } from '@strandline/telemetry/metrics';
 
 export {
-  MetricsError,
+  type MetricsError,
   openTelemetryMetrics,
   prometheusMetrics,
   type OpenTelemetryMetrics,
@@ -12,5 +10,3 @@ export {
   type PrometheusMetrics,
   type PrometheusMetricsOptions,
 } from '@strandline/telemetry/metrics';
-
-recognizeAcrossCopies(MetricsError, 'MetricsError');

@@ -1,4 +1,4 @@
-import { deadLetterDesk, type DeadLetterStoreClient } from 'strandline';
+import { deadLetters, type DeadLetterStoreClient } from 'strandline';
 import type { Crew } from './crew.js';
 import type { ChaosDatabase } from './databases/chaos-database.js';
 import { BROKEN } from './load/broken.js';
@@ -14,7 +14,7 @@ export class Operator {
 
   constructor(database: ChaosDatabase, letters: boolean, timeline: Timeline) {
     this.#timeline = timeline;
-    this.#desk = letters ? deadLetterDesk(database.store) : null;
+    this.#desk = letters ? deadLetters(database.store).desk() : null;
   }
 
   get released(): number {

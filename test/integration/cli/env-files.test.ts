@@ -35,7 +35,7 @@ function config({ before = '', urls = ["env('STRANDLINE_DATABASE_URL')"], shown 
       const source = postgres({ url, outbox: { preset: 'strandline' } });
       const { name } = definePipeline({ name: 'p' + index, source, offsets: memoryOffsets(), handle() {} });
       const report = { name: 'x', to: 1, sql: String(${shown}) };
-      return { name, source, start() {}, async stop() {}, status() {}, finished: null, deadLetters: { migrate: () => report } };
+      return { name, source, start() {}, async stop() {}, status() {}, erase() {}, finished: null, deadLetters: { migrate: () => report } };
     });`;
 }
 

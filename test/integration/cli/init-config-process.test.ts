@@ -4,7 +4,8 @@ import { readInChild, type Reading } from '../../../packages/cli/src/init/read-i
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
 describe('a config in its own process', { timeout: 60_000 }, () => {
-  const PIPELINE = "export default { name: 'orders', start() {}, stop() {}, status() {}, finished: null };";
+  const PIPELINE =
+    "export default { name: 'orders', start() {}, stop() {}, status() {}, erase() {}, finished: null };";
   async function read(code: string, timeout?: number): Promise<Reading> {
     await using folder = new CommandFolder();
     writeFileSync(folder.file(CONFIG), `${code}\n${PIPELINE}`);

@@ -1,6 +1,6 @@
 import { databaseKinds, testOutbox, waitUntil, type TestOutbox } from '@strandline/test-kit';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { deadLetterDesk, type DeadLetter } from 'strandline';
+import { deadLetters, type DeadLetter } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { lettersIn } from '../shared/failing-shop.js';
 import { CommandFolder, CONFIG, type StrandlineCommand } from '../shared/strandline-command.js';
@@ -57,7 +57,7 @@ class Mine implements AsyncDisposable {
   }
 
   async letters(): Promise<readonly DeadLetter[]> {
-    const desk = deadLetterDesk(lettersIn(this.outbox.url));
+    const desk = deadLetters(lettersIn(this.outbox.url)).desk();
     const letters = await desk.list('orders', {}, { after: null, limit: 100 });
     await desk.close();
     return letters;

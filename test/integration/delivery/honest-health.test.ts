@@ -78,7 +78,6 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
 
     const listing = (await folder.ask(['dead-letters', 'list'])).stdout;
     expect(listing).toMatch(answers);
-    expect((await folder.ask(['dead-letters', 'list', '--state', 'held'])).stdout).toBe(listing);
     const [short = ''] = /k+…[0-9a-f]{16}/.exec(listing) ?? [];
     expect(short).toHaveLength(64);
     expect(await api(`/key?key=${encodeURIComponent(short)}`)).toMatchObject({

@@ -6,7 +6,7 @@ import {
   type TestOutbox,
 } from '@strandline/test-kit';
 import {
-  deadLetterDesk,
+  deadLetters,
   type DeadLetter,
   type DeadLetterStoreClient,
   type DeadLettersOptions,
@@ -67,7 +67,7 @@ export class ParkingStage implements AsyncDisposable {
     letters: DeadLettersOptions,
   ) {
     this.pipeline = new RebornPipeline(runs);
-    this.desk = deadLetterDesk(letters);
+    this.desk = deadLetters(letters).desk();
   }
 
   /** One transaction: the next event of each of these keys. */

@@ -1,5 +1,4 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { deprecatedIn } from '../../surface/src/deprecations.ts';
 import { expectFirstPipeline } from './package/first-pipeline.js';
 import { expectFirstStepsOnMysql, expectManualWorks } from './package/getting-started.js';
 import { INSTALL_TIMEOUT, Project, version } from './package/project.js';
@@ -25,12 +24,6 @@ describe('the tarballs, installed with npm', { timeout: INSTALL_TIMEOUT }, () =>
   test.each(['strandline', '@strandline/outbox'])('%s has its README and LICENSE', (name) => {
     expect(project.read(`node_modules/${name}/README.md`).toLowerCase()).toMatch(`# ${name}\n`);
     expect(project.read(`node_modules/${name}/LICENSE`)).toContain('Apache License');
-  });
-
-  test.each(['mts', 'cts'])('show the former name of a type as deprecated in a .%s file', (extension) => {
-    const file = `names.${extension}`;
-    project.write(file, "import type { HandlerCall, Turn, OffsetClient, OffsetDesk } from 'strandline';");
-    expect(deprecatedIn(project.file(file))).toEqual(['Turn', 'OffsetDesk']);
   });
 
   test('deliver a Postgres outbox in order, with Redis offsets, the console and threads', async () => {

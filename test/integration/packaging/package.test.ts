@@ -191,7 +191,7 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
       `import { runPipeline } from 'strandline/testing';
        import * as all from 'strandline';
        await runPipeline({ threads: 1, handle: new URL(import.meta.url) }, [{}])
-         .catch((error) => console.log(error instanceof all.PipelineError, error.message, Object.keys(all)));`,
+         .catch((error) => console.log(error instanceof all.StrandlineError, error.message, Object.keys(all)));`,
     );
     const banner =
       "--banner:js=import { createRequire } from 'module'; const require = createRequire(import.meta.url);";

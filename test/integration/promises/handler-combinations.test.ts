@@ -14,9 +14,9 @@ import { WRAPPERS } from './combinations/wrappers.js';
 /** The functions of `strandline` that neither make nor wrap a handler. */
 const NO_HANDLERS = [
   ...['setup', 'stringifyJson'],
-  ...['definePipeline', 'env', 'hashedKey', 'listen', 'mysqlPoolOptions', 'postgresPoolOptions'],
+  ...['definePipeline', 'env', 'listen', 'mysqlPoolOptions', 'postgresPoolOptions'],
   ...['kafka', 'mysql', 'postgres'],
-  ...['deadLetterDesk', 'deadLetters', 'fileOffsets', 'memoryOffsets', 'redisOffsets'],
+  ...['deadLetters', 'fileOffsets', 'memoryOffsets', 'redisOffsets'],
 ];
 
 const runsAll = process.env['COMBINATIONS'] === 'all';

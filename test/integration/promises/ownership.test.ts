@@ -11,7 +11,8 @@ import {
   waitUntil,
   watchFor,
 } from '@strandline/test-kit';
-import { OwnershipLostError, type HandlerContext, type OutboxEvent, type Pipeline } from 'strandline';
+import type { HandlerContext, OutboxEvent, Pipeline } from 'strandline';
+import { OwnershipLostError } from 'strandline/adapter';
 import { describe, expect, test } from 'vitest';
 import { Pipelines } from '../shared/pipelines.js';
 

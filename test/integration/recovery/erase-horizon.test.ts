@@ -12,9 +12,9 @@ async function erased(site: Site): Promise<readonly string[]> {
   await site.check();
   await site.sql(site.row({ key: 'ann' }));
   await site.resumes();
-  const report = await site.pipeline.erase?.({ key: 'ann' });
+  const report = await site.pipeline.erase({ key: 'ann' });
   expect(report).toMatchObject({ rows: 2, remainingRows: 2 });
-  return report?.statements ?? [];
+  return report.statements;
 }
 
 /** A check that began before the rows were deleted can fail, and the next one reads them all. */

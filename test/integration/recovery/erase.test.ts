@@ -31,9 +31,9 @@ async function erase(
   shop: RecoveryPipeline,
   key: string,
   options: Options = {},
-): Promise<strandline.EraseReport | undefined> {
+): Promise<strandline.EraseReport> {
   await using pipeline = shop.define(options);
-  return await pipeline.erase?.({ key });
+  return await pipeline.erase({ key });
 }
 
 async function expireAll(shop: RecoveryPipeline): Promise<void> {
@@ -112,11 +112,11 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await shop.insert({ 1: 'a', 2: 'b', 3: 'a', 4: 'c' });
     await untilParked(first, 2);
     await untilParked(second, 4);
-    const plan = await first.erase?.({ key: 'a', dryRun: true });
-    expect([plan?.remainingRows, await rowIds(shop)]).toEqual([2, ['1', '2', '3', '4']]);
+    const plan = await first.erase({ key: 'a', dryRun: true });
+    expect([plan.remainingRows, await rowIds(shop)]).toEqual([2, ['1', '2', '3', '4']]);
     // This row commits after the list was made.
-    const report = await first.erase?.({ key: 'a', review: () => shop.insert({ 5: 'a' }) });
-    expect(report?.pipelines).toEqual(
+    const report = await first.erase({ key: 'a', review: () => shop.insert({ 5: 'a' }) });
+    expect(report.pipelines).toEqual(
       ['other', PIPELINE].map((name) => ({ name, entries: 2, deadLetters: 2 })),
     );
     await Promise.all([shop.untilHandled(5), other.untilHandled(5)]);
@@ -202,9 +202,9 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
         async () => (await pipeline.deadLetters?.counts())?.waiting === 3,
         { deadlineMs: 60_000 },
       );
-      await expect(pipeline.erase?.({ key: 'a' })).rejects.toThrow('dead-letters discard --key a');
+      await expect(pipeline.erase({ key: 'a' })).rejects.toThrow('dead-letters discard --key a');
       await pipeline.deadLetters?.discard('a');
-      expect(await pipeline.erase?.({ key: 'a' })).toMatchObject({ rows: 3, remainingRows: 0 });
+      expect(await pipeline.erase({ key: 'a' })).toMatchObject({ rows: 3, remainingRows: 0 });
       await pipeline.control.release('a');
       await shop.insert({ 5: 'a' });
       await shop.untilHandled(5);
@@ -246,44 +246,16 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     expect(await rowIds(shop)).toEqual(['2', '3', '4', '5']);
   });
 
-  test('is refused while an earlier release is the owner, and not once that has stopped', async () => {
-    const shop = await emptyOutbox(kind);
-    await using owner = shop.define();
-    await owner.start();
-    await shop.insert({ 1: 'a' });
-    await owner.waitFor({ id: 1, key: 'a' });
-    // The check goes by the owner's status report, which is written in the background.
-    await waitUntil('the owner reports that it runs', async () =>
-      (await owner.offsets.instances.list(owner.name)).some(({ state }) => state === 'running'),
-    );
-    // The offset as that release saves it.
-    const offsets = (): strandline.PipelineOptions['offsets'] => {
-      const storage = new Map(shop.storage);
-      for (const [
-        name,
-        {
-          identity: { ownerAddress: _, ...identity },
-          ...offset
-        },
-      ] of storage)
-        storage.set(name, { ...offset, identity });
-      return strandline.memoryOffsets({ storage });
-    };
-    await expect(erase(shop, 'a', { offsets: offsets() })).rejects.toThrow('a release before 0.7.0');
-    await owner.stop();
-    expect(await erase(shop, 'a', { offsets: offsets() })).toMatchObject({ rows: 1, remainingRows: 0 });
-  });
-
   test('is refused during a replay', async () => {
     const shop = await emptyOutbox(kind);
     await deliver(shop, { 1: 'a', 2: 'b' });
     const slow = gate();
     await using pipeline = shop.define({ handlers: { slow: () => slow.promise } });
     const replay = await pipeline.replay({ from: 'earliest', handler: 'slow' });
-    await expect(pipeline.erase?.({ key: 'a' })).rejects.toThrow('is running or unfinished');
+    await expect(pipeline.erase({ key: 'a' })).rejects.toThrow('is running or unfinished');
     slow.open();
     await replay.finished;
-    expect(await pipeline.erase?.({ key: 'a' })).toMatchObject({ remainingRows: 0 });
+    expect(await pipeline.erase({ key: 'a' })).toMatchObject({ remainingRows: 0 });
   });
 
   test('finds a key of several columns in several tables, by ids in the payload', async () => {
@@ -304,7 +276,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
           `insert into ${table} values (${shard}, '2020-01-01 00:00:0${String(id)}.5', '${key}', '{"id": "e${String(id)}"}')`,
         );
     await waitUntil('all are handled', () => shop.live.length === 4);
-    const report = await pipeline.erase?.({ key: JSON.stringify(["ä'\\", 'a']) });
+    const report = await pipeline.erase({ key: JSON.stringify(["ä'\\", 'a']) });
     expect(report).toMatchObject({ rows: 2, remainingRows: 0 });
     expect(await shop.db.run('select k from outbox union all select k from second')).toEqual([
       { k: 'b' },

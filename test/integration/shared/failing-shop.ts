@@ -8,7 +8,6 @@ import {
   type TestOutbox,
 } from '@strandline/test-kit';
 import {
-  deadLetterDesk,
   deadLetters,
   PermanentError,
   type DeadLetter,
@@ -52,7 +51,7 @@ export class FailingShop implements AsyncDisposable {
     readonly owned: AsyncDisposable | null = null,
   ) {
     this.pipelines = new Pipelines(outbox, NAME);
-    this.operator = deadLetterDesk(letters);
+    this.operator = deadLetters(letters).desk();
   }
 
   start(

@@ -1,5 +1,5 @@
 import type { DeadLetter, DeadLetterStore, DeadLetterResult } from '@strandline/core';
-import { deadLetterDesk, deadLetters } from '@strandline/stores/sql';
+import { deadLetters } from '@strandline/stores/sql';
 import { databaseKinds, sourceKinds, TcpProxy, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { closing } from '../../../packages/conformance/src/case.js';
@@ -68,7 +68,7 @@ describe.each(databaseKinds)('the dead-letter store on %s', (kind) => {
   test('a session that ends between two calls is not noticed', async () => {
     await using db = await letterDatabase(kind);
     await using store = closing(deadLetters(db.options()));
-    await using desk = closing(deadLetterDesk(db.options()));
+    await using desk = closing(deadLetters(db.options()).desk());
     await store.claim(fence, 'w');
     await park(store, 'a', 1, 2);
     await db.endSessions();
@@ -85,7 +85,7 @@ describe.each(databaseKinds)('the dead-letter store on %s', (kind) => {
   test('a call that waits for a lock beyond the statement timeout fails, and releases its own locks', async () => {
     await using db = await letterDatabase(kind);
     await using store = closing(deadLetters({ ...db.options(), statementTimeout: 500 }));
-    await using desk = closing(deadLetterDesk(db.options()));
+    await using desk = closing(deadLetters(db.options()).desk());
     await store.claim(fence, 'w');
     {
       await using holder = await db.hold();

@@ -1,5 +1,5 @@
 import type { LettersError } from '@strandline/stores/sql';
-import { deadLetterDesk, deadLetters } from '@strandline/stores/sql';
+import { deadLetters } from '@strandline/stores/sql';
 import { startPgBouncer, startPostgres } from '@strandline/servers';
 import { databaseKinds, statementsOf, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { inspect } from 'node:util';
@@ -36,7 +36,7 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
   test('that are missing are told, with what makes them', async () => {
     await using db = await letterDatabase(kind);
     await using store = closing(deadLetters(db.options()));
-    await using desk = closing(deadLetterDesk(db.options()));
+    await using desk = closing(deadLetters(db.options()).desk());
     for (const work of [
       () => store.park(fence, 'a', lettersOf('a', 1, 1), 'behind', NO_LIMITS),
       () => store.read(fence, 'a', 1),
@@ -68,7 +68,7 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
   test('of a newer version, or with other columns, are left alone', async () => {
     await using db = await letterDatabase(kind);
     await using store = closing(deadLetters(db.options()));
-    await using desk = closing(deadLetterDesk(db.options()));
+    await using desk = closing(deadLetters(db.options()).desk());
     await store.claim(fence, 'w');
     await db.run('update strandline_letter_owners set version = 3');
     for (const work of [
@@ -137,7 +137,7 @@ describe.each(databaseKinds)('the tables in %s', (kind) => {
     if (kind !== 'postgres') url.pathname = '';
     const options = { ...db.options(url.href), schema, prefix: 'mine_' };
     await using store = closing(deadLetters(options));
-    await using desk = closing(deadLetterDesk(options));
+    await using desk = closing(deadLetters(options).desk());
     await store.claim(fence, 'w');
     await store.park(fence, 'a', lettersOf('a', 1, 2), 'behind', NO_LIMITS);
     expect(await desk.retry('shop', { error: 'stock' })).toEqual(['a']);
@@ -215,7 +215,7 @@ test('Postgres: a pooler may stand between', async () => {
   await using bouncer = await startPgBouncer({ upstream: server });
   const options = { postgres: { url: bouncer.url } };
   await using store = closing(deadLetters(options));
-  await using desk = closing(deadLetterDesk(options));
+  await using desk = closing(deadLetters(options).desk());
   await store.claim(fence, 'w');
   for (let n = 1; n <= 20; n += 1) {
     await store.park(fence, 'a', lettersOf('a', n, n), 'behind', NO_LIMITS);

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import type { Failure } from '@strandline/core';
-import { deadLetterDesk } from 'strandline';
+import { deadLetters } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { CliShop } from '../shared/cli-shop.js';
 import { lettersIn } from '../shared/failing-shop.js';
@@ -84,7 +84,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline dead-letters on %s', (
       const run = await shop.start();
       const [a1, b2, d3, a4, b5, d6, c7, a8] = await shop.insert('abdabdca');
       await shop.sees('c', c7);
-      const desk = deadLetterDesk(place);
+      const desk = deadLetters(place).desk();
       await waitUntil('all of them wait', async () => (await desk.counts('orders')).waiting === 7);
       await desk.close();
 

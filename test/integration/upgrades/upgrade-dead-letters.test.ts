@@ -1,5 +1,5 @@
 import { recordOf, restoreEvent } from '@strandline/core';
-import { deadLetterDesk, deadLetters } from '@strandline/stores/sql';
+import { deadLetters } from '@strandline/stores/sql';
 import { databaseKinds, statementsOf } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -29,7 +29,7 @@ async function expectUsable(
   url?: string,
 ): Promise<void> {
   await using store = closing(deadLetters(db.options(url)));
-  await using desk = closing(deadLetterDesk(db.options(url)));
+  await using desk = closing(deadLetters(db.options(url)).desk());
   const key = letters[0]?.event.key ?? '';
   expect(await store.claim(fence, 'w')).toMatchObject({ keys: [{ key, letters: 2 }] });
   const again = letters.map((letter) => ({ ...letter, event: restoreEvent(letter.event) }));

@@ -8,5 +8,5 @@ const foldersIn = (folder: string): string[] =>
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => path.posix.join(folder, name));
 
-/** The user programs of all releases, such as `0.4.0/wrapper`. */
+/** The user programs by release, such as `0.7.0/erase`. */
 export const PROGRAMS: readonly string[] = foldersIn('.').flatMap(foldersIn);

@@ -90,7 +90,7 @@ async function runPipeline(
       positions.push(event.position);
     },
   });
-  const desk = library.deadLetterDesk(lettersOptions);
+  const desk = library.deadLetters(lettersOptions).desk();
   await pipeline.start();
   await pipeline.bookmarks.create(REPLAY.from.bookmark);
   for (const [n, statement] of inserts.entries()) {

@@ -66,10 +66,9 @@ async function erased(golden: ConfiguredPipeline): Promise<ConfiguredFixture> {
     await untilParked(pipeline, 1);
   }
   await using pipeline = golden.define(options);
-  for (const statement of (await pipeline.erase?.({ key: 'gone' }))?.statements ?? [])
-    await golden.db.run(statement);
-  assert.equal((await pipeline.erase?.({ key: 'gone' }))?.remainingRows, 0);
-  assert.equal((await pipeline.erase?.({ key: 'left' }))?.remainingRows, 1);
+  for (const statement of (await pipeline.erase({ key: 'gone' })).statements) await golden.db.run(statement);
+  assert.equal((await pipeline.erase({ key: 'gone' })).remainingRows, 0);
+  assert.equal((await pipeline.erase({ key: 'left' })).remainingRows, 1);
   return await storedConfig(golden, setup);
 }
 

@@ -41,7 +41,7 @@ interface Action {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** Null if the process does not name itself, as one of an earlier release during a rollout. */
+/** Null if the response does not name its process, as behind a proxy that removes the header. */
 function actionFor(response: Response): Action | null {
   const process = processOf(response);
   if (process === null) return null;

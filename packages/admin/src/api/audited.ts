@@ -1,4 +1,3 @@
-import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import type { Context } from 'hono';
 import { addressOf } from '../guard/guard.js';
@@ -18,7 +17,7 @@ interface Audited {
 
 /** Runs a change and records its operator and outcome in the audit log, even if the client has disconnected. */
 export async function audited<T>(
-  { audit, log }: { readonly audit: AuditLog; readonly log: Logger },
+  { audit }: { readonly audit: AuditLog },
   context: Context,
   { action, pipeline, by, about }: Audited,
   run: (by: string) => Promise<T>,
@@ -26,7 +25,8 @@ export async function audited<T>(
   const from = addressOf(context);
   const operator = by ?? `anonymous at ${from}`.slice(0, MAX_NAME_LENGTH);
   const entry = { at: new Date().toISOString(), action, pipeline: pipeline.name, by: operator, from, about };
-  const logger = loggerOf(pipeline) ?? log;
+  // The pipeline's logger applies `logKeys`.
+  const logger = pipeline.log;
   try {
     const result = await run(operator);
     audit.add({ ...entry, outcome: 'done' }, logger);
@@ -35,9 +35,4 @@ export async function audited<T>(
     audit.add({ ...entry, outcome: problemOf(error).problem.code }, logger);
     throw error;
   }
-}
-
-/** The pipeline's logger, which applies `logKeys`. It is missing if the config imports an older release. */
-function loggerOf(pipeline: Pipeline): Logger | undefined {
-  return (pipeline as Partial<Pipeline>).log;
 }

@@ -206,13 +206,8 @@ function notFirst(): Error {
 }
 
 function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>, group?: string): DeadLetterClient {
-  // An older release would ignore the group, and act on every dead letter.
   if (deadLetters !== null && group !== undefined && deadLetters.groupOf === undefined)
-    throw new AdminError(
-      'ADMIN_REQUEST',
-      'The pipeline has no groups, or its config imports an older release.',
-      'Select the dead letters by key.',
-    );
+    throw new AdminError('ADMIN_REQUEST', 'The pipeline has no groups.', 'Select the dead letters by key.');
   if (deadLetters !== null) return deadLetters;
   throw new AdminError(
     'ADMIN_NOT_FOUND',

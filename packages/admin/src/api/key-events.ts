@@ -26,11 +26,6 @@ export const keyEventsSchema = z
   })
   .openapi('KeyEvents');
 
-/** Null if the pipeline records no history, or the config imports a release without that feature. */
-export function historyOf({ history = null }: Partial<Pipeline>): NonNullable<Pipeline['history']> | null {
-  return history;
-}
-
 export function addKeyEvents(api: Api, deps: ApiDependencies): void {
   addRead(api, deps, {
     path: '/key/events',
@@ -40,11 +35,7 @@ export function addKeyEvents(api: Api, deps: ApiDependencies): void {
     response: keyEventsSchema,
     description:
       'The newest events (100 by default), oldest first: delivered, pending, parked, skipped or filtered',
-    run: (pipeline, { key, limit }) => {
-      const history = historyOf(pipeline);
-      if (history === null) throw noHistory();
-      return history.ofKey(key, { limit, ...(history.payload && { describe: true }) });
-    },
+    run: (pipeline, { key, limit }) => historyOf(pipeline).ofKey(key, { limit, describe: true }),
   });
   addRead(api, deps, {
     path: '/key/events/payload',
@@ -53,11 +44,11 @@ export function addKeyEvents(api: Api, deps: ApiDependencies): void {
     query: { key: keyText, id: keyText, position: positionText },
     response: payloadSchema,
     description: 'The payload text, truncated if long',
-    run: (pipeline, { key, ...event }) =>
-      historyOf(pipeline)?.payload?.(key, event) ?? Promise.reject(noHistory()),
+    run: (pipeline, { key, ...event }) => historyOf(pipeline).payload(key, event),
   });
 }
 
-function noHistory(): AdminError {
-  return new AdminError('ADMIN_NOT_FOUND', 'The pipeline records no history.', KEEP_HISTORY);
+function historyOf({ history }: Pipeline): NonNullable<Pipeline['history']> {
+  if (history !== null) return history;
+  throw new AdminError('ADMIN_NOT_FOUND', 'The pipeline records no history.', KEEP_HISTORY);
 }

@@ -39,7 +39,7 @@ export async function explainerOf(
     withDeadline(STORE_TIMEOUT, ask, () => new Error('no answer')).catch(() => null);
   const [controls, stored, details] = await Promise.all([
     read(() => pipeline.control.controls()),
-    read(async () => (await pipeline.deadLetters?.waitingKeys?.(keys)) ?? null),
+    read(async () => (await pipeline.deadLetters?.waitingKeys(keys)) ?? null),
     reports.details(pipeline),
   ]);
   return new KeyExplainer(

@@ -1,13 +1,11 @@
 import type { DeadLetterCounts } from '@strandline/core';
 import {
-  NO_DETAILS,
   parkedKeysOf,
   rootCausesOf,
   splitHolds,
   type Pipeline,
   type DeadLetterClient,
 } from '@strandline/pipeline';
-import { historyOf } from './key-events.js';
 import {
   jsonResponses,
   addChange,
@@ -38,14 +36,11 @@ export function pipelineView(
   const { name, source, offsets, deadLetters } = pipeline;
   const { state, epoch, savedWatermark, window, owned } = pipeline.status();
   const report = reports.of(pipeline);
-  const look = { ...(report?.details ?? pipeline.details()) };
-  const details = { ...NO_DETAILS, ...look };
+  const details = report?.details ?? pipeline.details();
   const verdict = health(pipeline);
   // A process may serve the console for a pipeline that it never starts.
   const own =
-    report !== null && (owned || state === 'idle')
-      ? []
-      : rootCausesOf(verdict.problems, { ...NO_DETAILS, ...pipeline.details() });
+    report !== null && (owned || state === 'idle') ? [] : rootCausesOf(verdict.problems, pipeline.details());
   // If this process cannot run the pipeline, that explains why there is no owner or report.
   const isExplained = report?.details === null && own.some(({ severity }) => severity === 'critical');
   const reported = report === null || isExplained ? [] : rootCausesOf(report.problems, details);
@@ -55,7 +50,7 @@ export function pipelineView(
     source: source.name,
     offsets: offsets.name,
     deadLetters: deadLetters !== null,
-    history: historyOf(pipeline) !== null,
+    history: pipeline.history !== null,
     groups: deadLetters?.groupOf !== undefined,
     state,
     owned,
@@ -65,13 +60,13 @@ export function pipelineView(
         : {
             owners: report?.owners ?? [],
             parkedKeys: parkedKeysOf(details),
-            ...(report !== null && { look }),
+            ...(report !== null && { look: { ...details } }),
           },
     epoch,
     savedWatermark,
     window,
     // Clients add this up over all processes, so it is never another process's.
-    look: report === null ? look : { ...pipeline.details() },
+    look: { ...pipeline.details() },
     sample: (owned ? history.of(name).at(-1) : null) ?? null,
     health: verdict,
     rootCauses: [...reported, ...own.map((one) => ({ ...one, message: place + one.message }))],

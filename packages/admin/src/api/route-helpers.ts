@@ -223,7 +223,7 @@ function withShortKeys(response: unknown, input: object): unknown {
 }
 
 /** Expands an abbreviated `key` in a request. Throws `PIPELINE_KEY_UNKNOWN`. */
-export async function withFullKey<T extends object>(pipeline: Partial<Pipeline>, input: T): Promise<T> {
-  if (!('key' in input) || typeof input.key !== 'string' || pipeline.resolveKey === undefined) return input;
+export async function withFullKey<T extends object>(pipeline: Pipeline, input: T): Promise<T> {
+  if (!('key' in input) || typeof input.key !== 'string') return input;
   return { ...input, key: await pipeline.resolveKey(input.key) };
 }

@@ -1,6 +1,4 @@
 import { duration } from '@strandline/core/schemas';
-import type { Pipeline } from '@strandline/pipeline';
-import { AdminError } from '../errors.js';
 import {
   createRoute,
   jsonResponses,
@@ -47,14 +45,8 @@ const waitRoute = createRoute({
 /** A long poll. A client that disconnects no longer counts as a waiter. */
 export function addWait(api: Api, deps: ApiDependencies): void {
   api.openapi(waitRoute, async (context) => {
-    const pipeline: Partial<Pipeline> = pipelineNamed(deps, context.req.valid('param').pipeline);
+    const pipeline = pipelineNamed(deps, context.req.valid('param').pipeline);
     const { signal } = context.req.raw;
-    if (pipeline.waitFor === undefined)
-      throw new AdminError(
-        'ADMIN_NOT_FOUND',
-        'The pipeline was defined with an older release, which cannot wait for an event.',
-        'Update the strandline package that the config imports.',
-      );
     try {
       return context.json(await pipeline.waitFor({ ...context.req.valid('query'), signal }), 200);
     } catch (error) {

@@ -1,5 +1,5 @@
 import type { Logger } from '@strandline/core';
-import { listen, type Pipeline, type Timing, type Totals } from '@strandline/pipeline';
+import { listen, type Pipeline, type Timing } from '@strandline/pipeline';
 import { Latencies, type Quantiles } from './latencies.js';
 
 /** One sample a second for 15 minutes takes about 200 kB per pipeline. */
@@ -89,12 +89,9 @@ class PipelineHistory {
   }
 
   #count(): Counters {
-    const totals = this.#pipeline.totals();
-    const { admitted, settled, retries } = totals;
-    // A config may import an older release, which lacks these two counters.
-    const { succeeded = 0, lettersStored } = totals as Partial<Totals>;
-    const stored = Object.values(lettersStored ?? {}).reduce((sum, count) => sum + count, 0);
-    const parked = stored - (lettersStored?.overflow ?? 0);
+    const { admitted, settled, retries, succeeded, lettersStored } = this.#pipeline.totals();
+    const stored = Object.values(lettersStored).reduce((sum, count) => sum + count, 0);
+    const parked = stored - lettersStored.overflow;
     return { at: performance.now(), admitted, settled, retries, succeeded, parked };
   }
 }

@@ -2,7 +2,6 @@ import { readThrown, type InstanceReport } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import {
   detailsOf,
-  NO_DETAILS,
   problemsOf,
   sortInstances,
   type InstanceDetails,
@@ -91,7 +90,7 @@ export class Reports {
   async details(pipeline: Pipeline): Promise<InstanceDetails | null> {
     await this.refresh(pipeline);
     const report = this.of(pipeline);
-    return report === null ? { ...NO_DETAILS, ...pipeline.details() } : report.details;
+    return report === null ? pipeline.details() : report.details;
   }
 
   #start(pipeline: Pipeline): Promise<void> {

@@ -41,11 +41,10 @@ export function parseDuration(text: string): number {
   return milliseconds;
 }
 
-/** Expands an abbreviated `--key`. A pipeline of an older release has no `resolveKey`, so its key is used as given. */
+/** Expands an abbreviated `--key`. */
 export async function withFullKey<T extends { readonly key?: string }>(
-  pipeline: Partial<Pipeline>,
+  pipeline: Pipeline,
   options: T,
 ): Promise<T> {
-  const key = options.key === undefined ? undefined : await pipeline.resolveKey?.(options.key);
-  return key === undefined ? options : { ...options, key };
+  return options.key === undefined ? options : { ...options, key: await pipeline.resolveKey(options.key) };
 }

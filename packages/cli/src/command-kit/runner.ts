@@ -17,7 +17,7 @@ import { notify, type Streams } from '../output/streams.js';
 
 /** How a command uses the config. If a requirement is not met, the command exits with the usage code. */
 interface CommandSpec<K extends Capability> {
-  /** The member of the pipeline that the command needs. The action receives it as `client`. */
+  /** The client of the pipeline that the action receives. */
   readonly needs?: K;
   /** Without `--pipeline`, use every pipeline of the config instead of requiring a single one. */
   readonly allPipelines?: true;
@@ -123,10 +123,5 @@ async function checkEnvironment(
 function select(config: ReadConfig, name: string | undefined, all: boolean): Selection {
   if (!all) return [choosePipeline(config, name)];
   // A config without pipelines does not load.
-  const pipelines = (name === undefined ? config.pipelines : [choosePipeline(config, name)]) as Selection;
-  for (const pipeline of pipelines) {
-    requireCapability(pipeline, 'source');
-    requireCapability(pipeline, 'offsets');
-  }
-  return pipelines;
+  return (name === undefined ? config.pipelines : [choosePipeline(config, name)]) as Selection;
 }

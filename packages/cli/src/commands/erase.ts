@@ -2,8 +2,8 @@ import type { EraseReport, Pipeline } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { confirm } from '../command-kit/confirm.js';
 import { withJson, withPipeline, withYes, type PipelineFlags } from '../command-kit/options.js';
-import type { CommandContext, CommandRunner } from '../command-kit/runner.js';
-import { written } from '../output/streams.js';
+import type { CommandRunner } from '../command-kit/runner.js';
+import { written, type Streams } from '../output/streams.js';
 import { amount, json, printable } from '../output/text.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 
@@ -39,19 +39,16 @@ export function addErase(program: Command, runner: CommandRunner): void {
     .action((options: EraseCommandOptions) =>
       runner.run(
         options,
-        { needs: 'erase', confirms: options.dryRun === true ? undefined : 'Erasing a key' },
-        (context, [pipeline]) => erase({ ...context, client: context.client.bind(pipeline) }, options),
+        { confirms: options.dryRun === true ? undefined : 'Erasing a key' },
+        ({ streams }, [pipeline]) => erase(pipeline, options, streams),
       ),
     );
 }
 
-async function erase(
-  { client, pipeline, streams }: CommandContext<NonNullable<Pipeline['erase']>>,
-  options: EraseCommandOptions,
-): Promise<ExitCode> {
+async function erase(pipeline: Pipeline, options: EraseCommandOptions, streams: Streams): Promise<ExitCode> {
   const { key, yes } = options;
   const dryRun = options.dryRun === true;
-  const report = await client({
+  const report = await pipeline.erase({
     key,
     dryRun,
     review: async (plan) => {
@@ -66,9 +63,12 @@ async function erase(
   });
   const text =
     report.ids.length === 0
-      ? noEvent(pipeline)
+      ? noEvent(pipeline.name)
       : (dryRun || yes === true ? listText(report) : '') + summary(report, dryRun);
-  await written(streams.stdout, options.json === true ? json({ pipeline, dryRun, ...report }) : text);
+  await written(
+    streams.stdout,
+    options.json === true ? json({ pipeline: pipeline.name, dryRun, ...report }) : text,
+  );
   if (report.ids.length === 0) return exitCodes.fault;
   return !dryRun && report.remainingRows > 0 ? exitCodes.unknown : exitCodes.stopped;
 }

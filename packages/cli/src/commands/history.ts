@@ -62,10 +62,7 @@ async function answer(history: HistoryClient, pipeline: Pipeline, options: Histo
     const coverage = await history.coverage();
     return options.json === true ? json({ pipeline: name, ...coverage }) : coverageText(name, coverage);
   }
-  const events = await history.ofKey(options.key, {
-    limit: options.limit,
-    ...(history.payload && { describe: true }),
-  });
+  const events = await history.ofKey(options.key, { limit: options.limit, describe: true });
   if (options.json === true) return json({ pipeline: name, ...events });
   const isPending = events.events.some(({ state }) => state === 'pending');
   return eventsText(name, events) + (await explainKeys(pipeline)([options.key], isPending || 'maybe'));

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PruneReport, Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
-import { requireCapability } from '../config/capabilities.js';
 import { exitCodes } from '../process/exit-codes.js';
 import { parseDuration, withJson, withPipeline, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
@@ -85,7 +84,6 @@ async function round(
   { keep, dryRun }: PruneCommandOptions,
   signal: AbortSignal,
 ): Promise<PruneReport | null> {
-  requireCapability(pipeline, 'prune');
   try {
     const report = await pipeline.prune({
       ...(keep === undefined ? {} : { keep }),

@@ -36,9 +36,7 @@ export function addTail(program: Command, runner: CommandRunner): void {
     .addOption(new Option('--limit <count>', 'exit after this many events').argParser(parseLimit))
     .addHelpText('after', HELP)
     .action((options: TailCommandOptions) =>
-      runner.run(options, { needs: 'replay' }, ({ streams }, [pipeline]) =>
-        tail(pipeline, options, streams, untilStopped()),
-      ),
+      runner.run(options, {}, ({ streams }, [pipeline]) => tail(pipeline, options, streams, untilStopped())),
     );
 }
 

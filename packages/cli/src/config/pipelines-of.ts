@@ -38,6 +38,12 @@ function pipelineOf(value: unknown, subject: string): Pipeline {
   ];
   if (missing.length > 0)
     throw invalid(`${subject} is an object without ${missing.join(', ')}, not a pipeline.`);
+  // A pipeline does not carry its version, so this goes by a method that 0.7.0 introduced.
+  if (typeof parts.erase !== 'function')
+    throw invalid(
+      `${subject} was defined with a release of strandline before 0.7.0, which this command does not support.`,
+      "Update the strandline package that the config imports, or use that package's own command: npx strandline.",
+    );
   return value as Pipeline;
 }
 

@@ -32,7 +32,7 @@ export function hasPreset({ settings: { tables, columns, hasSeveral } }: Pipelin
   return !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
 }
 
-/** Null for a pipeline without an outbox table, and for one of an older release. */
+/** Null for a pipeline without an outbox table. */
 export function configuredOf(pipeline: Pipeline): Configured | null {
   const internals = internalsOf(pipeline);
   const database = databaseOf(internals?.options.source);

@@ -9,13 +9,7 @@ import {
   type StrandlineError,
   type WaitingKey,
 } from '@strandline/core';
-import {
-  internalsOf,
-  isRefusedLogin,
-  type DeadLetterClient,
-  type FormerOffsetView,
-  type Pipeline,
-} from '@strandline/pipeline';
+import { internalsOf, isRefusedLogin, type FormerOffsetView, type Pipeline } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
 import { query, valueOf, type QueryResult } from './query.js';
 
@@ -65,10 +59,10 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
       query(() => offsets.controls.load(name), OFFSETS_TIMEOUT),
       query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
       deadLetters === null ? null : query(() => deadLetters.counts()),
-      query(async () => (deadLetters as Partial<DeadLetterClient> | null)?.parkedKeys?.()),
-      query(async () => deadLetters?.waitingKeys?.()),
-      query(async () => internalsOf(pipeline)?.formerOffset?.()),
-      query(async () => internalsOf(pipeline)?.otherServer?.(), OFFSETS_TIMEOUT),
+      query(async () => deadLetters?.parkedKeys()),
+      query(async () => deadLetters?.waitingKeys()),
+      query(async () => internalsOf(pipeline)?.formerOffset()),
+      query(async () => internalsOf(pipeline)?.otherServer(), OFFSETS_TIMEOUT),
     ]);
   const hasFailed = valueOf(instances)?.some(({ state }) => state === 'failed') === true;
   const replaced = hasFailed ? valueOf(await query(() => offsets.replaced(name))) : null;
@@ -107,15 +101,13 @@ async function withoutUnmadeTables(pipeline: Pipeline, state: PipelineSnapshot):
   const { offset, letters } = state;
   const isMissing = letters !== null && 'error' in letters && letters.error.code === 'LETTERS_SCHEMA';
   if (!isMissing || valueOf(offset) !== null || 'error' in offset) return state;
-  const findings = valueOf(
-    await query(async () => (pipeline.deadLetters as Partial<DeadLetterClient>).diagnose?.()),
-  );
+  const findings = valueOf(await query(async () => pipeline.deadLetters?.diagnose()));
   return findings?.some(({ result }) => result === 'fail') === false ? { ...state, letters: null } : state;
 }
 
 /** Null also if it cannot be found out. */
 export async function startRefusalOf(pipeline: Pipeline, hasFailed = false): Promise<StrandlineError | null> {
   const ask = async (signal: AbortSignal): Promise<StrandlineError | null | undefined> =>
-    internalsOf(pipeline)?.startRefusal?.(signal, hasFailed);
+    internalsOf(pipeline)?.startRefusal(signal, hasFailed);
   return valueOf(await query(ask, START_TIMEOUT)) ?? null;
 }

@@ -1,5 +1,5 @@
 import { pasteable, type Finding } from '@strandline/core';
-import { isRefusedLogin, type DeadLetterClient, type Pipeline } from '@strandline/pipeline';
+import { isRefusedLogin, type Pipeline } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
 import { collectState, startRefusalOf } from './collect.js';
 import { query, valueOf, type QueryResult } from './query.js';
@@ -44,9 +44,6 @@ const CHECKS: Readonly<Record<Component, string>> = {
 
 type Check = (signal: AbortSignal) => Promise<readonly Finding[]>;
 
-/** A pipeline of an older release lacks some diagnostics, which are then skipped. */
-type Older<T> = Partial<T>;
-
 /** One at a time, because each takes connections, slots and WAL senders that the checks of the others would find missing. */
 export async function examineAll(pipelines: readonly Pipeline[]): Promise<Examination[]> {
   const examinations: Examination[] = [];
@@ -56,15 +53,14 @@ export async function examineAll(pipelines: readonly Pipeline[]): Promise<Examin
 
 /** Runs the checks of the pipeline, its source, its stores and its handlers. Read-only. */
 export async function examine(pipeline: Pipeline): Promise<Examination> {
-  const { name, offsets, source, deadLetters } = pipeline;
-  const { handlerParts = [] } = pipeline as Older<Pipeline>;
+  const { name, offsets, deadLetters, handlerParts } = pipeline;
   // Only the source's checks wait for this, so that an unreachable store is waited for once.
   const state = collectState(pipeline);
   const log = createLog('silent');
   const checks: readonly (readonly [Component, Check])[] = [
-    ['pipeline', () => Promise.resolve((pipeline as Older<Pipeline>).diagnose?.() ?? [])],
-    ['pipeline', async () => (await (pipeline as Older<Pipeline>).bookmarks?.diagnose?.()) ?? []],
-    ['pipeline', async (signal) => (await pipeline.diagnoseStores?.({ signal, log })) ?? []],
+    ['pipeline', () => Promise.resolve(pipeline.diagnose())],
+    ['pipeline', () => pipeline.bookmarks.diagnose()],
+    ['pipeline', (signal) => pipeline.diagnoseStores({ signal, log })],
     [
       'source',
       async (signal) => {
@@ -79,11 +75,11 @@ export async function examine(pipeline: Pipeline): Promise<Examination> {
           },
           ...('error' in snapshot.offset && { start: null }),
         };
-        return (await (pipeline.diagnoseSource?.(request) ?? source.diagnose?.(request))) ?? [];
+        return pipeline.diagnoseSource(request);
       },
     ],
     ['offsets', async () => (await offsets.diagnose?.(name)) ?? []],
-    ['deadLetters', async () => (await (deadLetters as Older<DeadLetterClient> | null)?.diagnose?.()) ?? []],
+    ['deadLetters', async () => (await deadLetters?.diagnose()) ?? []],
     ...handlerParts.map((part): readonly [Component, Check] => [
       'handler',
       async (signal) => (await part.diagnose?.({ pipeline: name, signal, log })) ?? [],

@@ -20,7 +20,7 @@ export function explainKeys(pipeline: Pipeline): ExplainKeys {
     const [reports, controls, stored] = await Promise.all([
       read(() => offsets.instances.list(name)),
       read(() => offsets.controls.load(name)),
-      read(async () => (await deadLetters?.waitingKeys?.(keys)) ?? null),
+      read(async () => (await deadLetters?.waitingKeys(keys)) ?? null),
     ]);
     const instances = sortInstances(reports ?? [], null);
     const isStopped = reports?.length === 0;

@@ -67,9 +67,8 @@ export async function supervise({ pipelines, stop, log }: Supervision): Promise<
   return failures;
 }
 
-/** The pipeline of an older release does not count unsaved events. */
-function refuseUnsaved(pipeline: Partial<Pipeline>): void {
-  const unsaved = pipeline.totals?.().unsavedAtStop ?? 0;
+function refuseUnsaved(pipeline: Pipeline): void {
+  const unsaved = pipeline.totals().unsavedAtStop;
   if (unsaved === 0) return;
   throw new CliError(
     'CLI_UNSAVED',

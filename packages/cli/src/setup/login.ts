@@ -59,7 +59,7 @@ export async function findLogins(
   const admin = given === null ? null : withPassword(given);
   // The config is loaded in this process, and an application may take its own options from the command line.
   if (flag !== undefined) process.argv = process.argv.map((word) => word.replace(flag, () => shownUrl(flag)));
-  // A config of an earlier release reads the same variable as this command.
+  // A config may read DATABASE_URL, which is also this command's variable.
   const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
   const { variables } = parseEnvFile(text);
   const saved = variables.get(variable);

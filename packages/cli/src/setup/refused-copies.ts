@@ -14,7 +14,7 @@ export async function recordRefusedCopies(
     const findings = failures.find((one) => one.pipeline === pipeline.name)?.findings ?? [];
     if (!findings.some(({ check }) => check === 'pipeline-environment')) continue;
     try {
-      await internalsOf(pipeline)?.refuseCopy?.();
+      await internalsOf(pipeline)?.refuseCopy();
     } catch (error) {
       // The failed check reports it.
       if (!isStrandlineError(error)) throw error;

@@ -32,7 +32,7 @@ export async function planReset(pipeline: Pipeline): Promise<ResetPlan> {
     valueOf(await query(ask, COUNT_TIMEOUT));
   const letters = deadLetters && (await count(() => deadLetters.counts()));
   // The log also has the events whose rows the application has deleted. The table also has those that the log has lost.
-  const inLog = await count(async (signal) => (await internalsOf(pipeline)?.unreadEvents?.(signal)) ?? null);
+  const inLog = await count(async (signal) => (await internalsOf(pipeline)?.unreadEvents(signal)) ?? null);
   const report = await count((signal) => pipeline.verify({ signal }));
   const counts = [inLog, report && report.pending + report.missing].filter((one) => one !== null);
   return {

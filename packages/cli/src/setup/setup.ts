@@ -84,8 +84,8 @@ export class Setup {
     if (first === undefined || given.some((pipeline) => internalsOf(pipeline) === undefined))
       throw new SetupError(
         'SETUP_CHOICE',
-        'setup needs pipelines of this release that read an outbox table of Postgres, MySQL or MariaDB.',
-        advise`Update the strandline package that the config imports. For any other source, ${strandline('doctor')} lists what is missing.`,
+        'setup needs pipelines from definePipeline that read an outbox table of Postgres, MySQL or MariaDB.',
+        advise`For any other source, ${strandline('doctor')} lists what is missing.`,
       );
     const admin = await withSuffix(parseTarget(url ?? first.settings.url ?? ''));
     const server = await openDatabase(admin);

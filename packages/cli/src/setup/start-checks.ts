@@ -43,10 +43,10 @@ export async function judgeFirstStart(one: Configured): Promise<'first' | 'has r
   try {
     const isFirst = await withDeadline(
       STORE_TIMEOUT,
-      async (signal) => one.checkFirstStart?.(signal),
+      (signal) => one.checkFirstStart(signal),
       () => new Error('no response'),
     );
-    return isFirst === false ? 'has run' : 'first';
+    return isFirst ? 'first' : 'has run';
   } catch (error) {
     if (!isStrandlineError(error)) return 'unknown';
     return error.code === 'PIPELINE_IDENTITY' || error.code === 'PIPELINE_STORE_BEHIND' ? error : 'unknown';
@@ -66,7 +66,7 @@ export async function examineStarts(pipelines: readonly Pipeline[]): Promise<Exa
 
 async function rehearse(pipeline: Pipeline): Promise<ComponentFinding[]> {
   try {
-    await internalsOf(pipeline)?.rehearseStart?.(new AbortController().signal);
+    await internalsOf(pipeline)?.rehearseStart(new AbortController().signal);
     return [];
   } catch (error) {
     const verdict =

@@ -5,9 +5,11 @@ import { tempFolder } from '../temp-folder.js';
 
 /** A pipeline whose dead-letter client echoes its arguments. */
 const client = (name: string): string => `{
-  name: '${name}', start() {}, stop: async () => {}, status() {}, finished: Promise.resolve(),
+  name: '${name}', start() {}, stop: async () => {}, status() {}, erase() {}, finished: Promise.resolve(),
+  resolveKey: async (key) => key,
   deadLetters: {
     list: async () => [], show: async () => null, skip: async () => null, discard: async () => 0,
+    waitingKeys: async () => [],
     counts: async () => ({ keys: 0, waiting: 0, skipped: 0 }),
     retry: async (filter) => ['${name} ' + JSON.stringify(filter)],
   },
@@ -17,8 +19,7 @@ const CONFIGS = {
   'one.mjs': `export default ${client('orders')};`,
   'two.mjs': `export default [${client('orders')}, ${client('mails')}];`,
   'none.mjs': `export default { ...${client('orders')}, deadLetters: null };`,
-  'older.mjs': `const { deadLetters, ...older } = ${client('orders')}; export default older;`,
-  'away.mjs': `export default { ...${client('orders')}, deadLetters: { retry: async () => {
+  'away.mjs': `export default { ...${client('orders')}, deadLetters: { waitingKeys: async () => [], retry: async () => {
     throw Object.assign(new Error('It is away. Start it.'), { code: 'LETTERS_UNAVAILABLE', remedy: 'Start it.' });
   } } };`,
 };
@@ -110,14 +111,11 @@ describe('the arguments of dead-letters', () => {
     expect(wrong.stderr).toContain('has no pipeline named mail.\n  Use one of: orders, mails.');
   });
 
-  test.each(['none.mjs', 'older.mjs'] as const)(
-    'a pipeline without a dead-letter store exits with 2 (%s)',
-    async (config) => {
-      const { exitCode, stderr } = await deadLetters(config, 'list');
-      expect(exitCode).toBe(2);
-      expect(stderr).toMatch(/^strandline: CLI_NO_DEAD_LETTERS\n/);
-    },
-  );
+  test('a pipeline without a dead-letter store exits with 2', async () => {
+    const { exitCode, stderr } = await deadLetters('none.mjs', 'list');
+    expect(exitCode).toBe(2);
+    expect(stderr).toMatch(/^strandline: CLI_NO_DEAD_LETTERS\n/);
+  });
 
   test('a store error exits with 1, and prints its code and remedy', async () => {
     const { exitCode, stdout, stderr } = await deadLetters('away.mjs', 'retry', '--key', 'a');

@@ -81,6 +81,10 @@ class FakeClient implements DeadLetterClient {
     return Promise.resolve(this.letters.find((one) => one.id === id) ?? null);
   }
 
+  waitingKeys(): Promise<never[]> {
+    return Promise.resolve([]);
+  }
+
   async parkedKeys(): Promise<number> {
     return (await this.counts()).keys;
   }

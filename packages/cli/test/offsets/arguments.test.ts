@@ -10,7 +10,7 @@ afterEach(() => void vi.unstubAllEnvs());
 
 /** A pipeline whose clients echo their arguments. */
 const PIPELINE = `{
-  name: 'orders', start() {}, stop: async () => {}, status() {}, finished: Promise.resolve(),
+  name: 'orders', start() {}, stop: async () => {}, status() {}, erase() {}, finished: Promise.resolve(),
   offset: {
     show: async () => ({ offset: null, replaced: null, log: null, trouble: null }),
     set: async (point) => ({ from: null, to: JSON.stringify(point), direction: null, bytes: null }),
@@ -27,7 +27,7 @@ const PIPELINE = `{
 
 const CONFIGS = {
   'one.mjs': `export default ${PIPELINE};`,
-  'older.mjs': `const { offset, bookmarks, ...older } = ${PIPELINE}; export default older;`,
+  'older.mjs': `const { erase, ...older } = ${PIPELINE}; export default older;`,
   'offset.json': 'the text',
   ...Object.fromEntries(SAVED_AS.map(([name, encode]) => [name, encode('the\ntext')])),
 };
@@ -123,7 +123,7 @@ describe('the arguments of offsets and bookmark', () => {
   test.each(['offsets', 'bookmark'])('%s exits with 2 for a pipeline of an older release', async (group) => {
     const { exitCode, stderr } = await strandline('older.mjs', group, group === 'offsets' ? 'show' : 'list');
     expect(exitCode).toBe(2);
-    expect(stderr).toMatch(/^strandline: CLI_PIPELINE\n/);
+    expect(stderr).toMatch(/^strandline: CLI_CONFIG_INVALID\n.*before 0\.7\.0/);
   });
 
   test.each([

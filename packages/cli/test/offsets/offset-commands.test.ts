@@ -168,6 +168,7 @@ describe('bookmark', () => {
         return Promise.resolve({ ...bookmark, name });
       },
       list: () => Promise.resolve(found),
+      diagnose: () => Promise.resolve([]),
       show: (name) => Promise.resolve(found.find((one) => one.name === name) ?? null),
       delete: (name) => {
         asked.push(['delete', name]);

@@ -29,6 +29,7 @@ export const SUMMARY: ReplaySummary = {
 
 /** A pipeline whose replay ends when the test says so, or when it is stopped. */
 export class ReplayedPipeline {
+  readonly resolveKey = (key: string): Promise<string> => Promise.resolve(key);
   readonly name = 'orders';
   asked: ReplayOptions | null = null;
   stopped = 0;

@@ -17,8 +17,8 @@ export function eventFingerprint({ table, id, position, transaction }: OutboxEve
 }
 
 /**
- * The time by which stored records name a transaction. Releases up to 0.6.0 took a binlog's statement time for the commit time. They
- * share the records during an upgrade and after a rollback, and would take a record with another time for that of another event.
+ * The time by which stored records name a transaction. In a binlog that is the statement's time, and not the commit's. It is part
+ * of the format: with another time, an event would no longer match the dead letters, marks and inbox records that exist for it.
  */
 export function recordedTimeOf({ commitTime, statementTime }: Transaction): string {
   return statementTime ?? commitTime;

@@ -64,9 +64,9 @@ export interface DeadLetterClient {
   parkedKeys(): Promise<number>;
   /**
    * Why and until when these keys have waiting dead letters. Without `keys`, ten keys of each partition, those that wait for
-   * an operator first. Absent from older releases, which a config may import.
+   * an operator first.
    */
-  waitingKeys?(keys?: readonly string[]): Promise<readonly WaitingKey[]>;
+  waitingKeys(keys?: readonly string[]): Promise<readonly WaitingKey[]>;
   /**
    * Releases the keys of the matching dead letters, or all keys without a filter, and returns the keys.
    * Skipped dead letters wait again, after the other dead letters of their key. With `group`, a key is released only if its

@@ -5,7 +5,7 @@ import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 const RESERVED = 'strandline.reserved';
 const STARTED: unique symbol = Symbol.for('strandline.started');
 
-/** The method with which the CLI checks a pipeline before a command. It is not public, and a pipeline of an older release lacks it. */
+/** The method with which the CLI checks a pipeline before a command. It is not public. */
 export const CHECK_ENVIRONMENT: unique symbol = Symbol.for('strandline.checkEnvironment');
 
 interface Started {

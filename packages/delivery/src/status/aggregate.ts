@@ -16,7 +16,7 @@ const SOURCE_ORDER = ['reconnecting', 'snapshot', 'paused', 'streaming', 'closed
 const BREAKER_ORDER = ['open', 'recovering'];
 
 const COUNTS = Object.keys(NO_COUNTS) as (keyof ExecutorCounts)[];
-const OUTCOMES = ['parkedEvents', 'skippedEvents', 'filtered', 'ignored'] as const;
+const OUTCOMES = ['parkedEvents', 'skippedEvents', 'filtered', 'ignored', 'succeeded'] as const;
 
 /** A merge must name each field, also an optional one, which it would otherwise drop without a type error. */
 type EveryField<T> = Record<keyof T, unknown>;
@@ -42,7 +42,7 @@ export function aggregateStatus(
     savedWatermark: known(all, 'savedWatermark').join(' ') || null,
     epoch: epochs.length === 0 ? null : Math.max(...epochs),
     source: mergeSources(known(owned, 'source')),
-    ...sumFields(owned, [...OUTCOMES, 'succeeded', 'overflowing', 'heldReleased']),
+    ...sumFields(owned, [...OUTCOMES, 'overflowing', 'heldReleased']),
     hungCalls: all.flatMap(({ hungCalls }) => hungCalls).sort((a, b) => b.age - a.age),
     // The partitions of a process share one breaker.
     breaker: known(owned, 'breaker')[0] ?? null,
@@ -69,7 +69,6 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
   return {
     ...common,
     ...sumFields(all, [...OUTCOMES, 'full', 'releasing', 'overflowing', 'heldReleased', 'hung']),
-    succeeded: sumOrNull(all.map(({ succeeded }) => succeeded)),
     types: new TypeCounts(known(all, 'types').flat()).list(),
     mistakes: [...new Map(mistakes.map((one) => [one.message, one])).values()],
     hungFor: Math.max(...known(all, 'hungFor')),
@@ -84,7 +83,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     ...firstOf(all, ['holdsLog', 'waitsFor']),
     turns: largest(known(all, 'turns').flat(), 'age'),
     failing: largest(known(all, 'failing').flat(), 'age'),
-    retrying: sumOrNull(all.map(({ retrying }) => retrying ?? null)) ?? undefined,
+    retrying: sum(known(all, 'retrying')),
     deferred: known(all, 'deferred').flat().slice(0, LISTED_KEYS),
     ...firstOf(all, ['outageError', 'givesUp', 'throttled', 'notOpened', 'restarts', 'groups']),
     hot: largest(known(all, 'hot').flat(), 'events'),

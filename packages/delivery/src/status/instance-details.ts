@@ -20,7 +20,7 @@ const commandsSchema = z
   )
   .readonly();
 
-/** Never truncated; see reported-error.ts. Absent from the report of an older version. */
+/** Never truncated; see reported-error.ts. */
 const remedyFields = { remedy: text.exactOptional(), commands: commandsSchema.exactOptional() };
 
 const hazardSchema = z.object({ problem: text, remedy: text, commands: commandsSchema.exactOptional() });
@@ -90,8 +90,8 @@ const detailsSchema = z.object({
     .object({
       state: text,
       lagBytes: number.nullable(),
-      /** Only for logs that count records. Older versions do not report it. */
-      lagEvents: number.nullable().default(null),
+      /** Only for logs that count records. */
+      lagEvents: number.nullable(),
       reconnects: number,
       readOnly: z.literal(true).optional(),
       /** See `SourceStatus`. */
@@ -136,21 +136,20 @@ const detailsSchema = z.object({
   backoff: number,
   exhausted: number,
   halted: number,
-  /** Older versions do not report it. */
-  held: number.default(0),
+  held: number,
   parked: number,
   full: number,
   releasing: number,
-  overflowing: number.default(0),
-  heldReleased: number.default(0),
+  overflowing: number,
+  heldReleased: number,
   /** Events settled by this owner. */
   settled: number,
-  /** The outcomes of those events; see `Outcomes`. Null and 0 in the report of an older version. */
-  succeeded: number.nullable().default(null),
-  parkedEvents: number.default(0),
-  skippedEvents: number.default(0),
-  filtered: number.default(0),
-  ignored: number.default(0),
+  /** The outcomes of those events; see `Outcomes`. */
+  succeeded: number,
+  parkedEvents: number,
+  skippedEvents: number,
+  filtered: number,
+  ignored: number,
   /** Those outcomes by event type, the most frequent first. `(other)` has the types beyond the first 32. */
   types: z
     .array(z.object({ type: text.nullable(), handled: number, filtered: number, ignored: number }))
@@ -158,8 +157,8 @@ const detailsSchema = z.object({
   /** The first mistake of each kind that this process has found in its handlers and filters. */
   mistakes: z.array(z.object({ code: text, message: text })).optional(),
   /** Hung handler calls, and the age of the oldest. */
-  hung: number.default(0),
-  hungFor: number.default(0),
+  hung: number,
+  hungFor: number,
   /** See `BreakerStatus`. */
   breaker: z
     .object({
@@ -168,8 +167,7 @@ const detailsSchema = z.object({
       nextProbeAt: text.nullable(),
       throttledUntil: text.nullable(),
     })
-    .nullable()
-    .default(null),
+    .nullable(),
   /** See `GroupsStatus`. */
   groups: z
     .object({
@@ -195,11 +193,10 @@ const detailsSchema = z.object({
         .readonly(),
     })
     .optional(),
-  /** Absent from the report of an older version. */
   trends: trendsSchema.optional(),
   /** Events per second over the last ten seconds. */
   rates: z.object({ admitted: number, settled: number }).nullable(),
-  /** See `PipelineStatus`. Older versions do not report it. */
+  /** See `PipelineStatus`. */
   storedEvents: number.optional(),
   /** The oldest event that is unsettled or among those, and the time since its commit. */
   oldest: z.object({ key: text, id: text, position: text, age: number }).nullable(),
@@ -226,7 +223,7 @@ const detailsSchema = z.object({
       outage: z.literal(true).optional(),
     }),
   ),
-  /** How many keys are failing, and neither halted nor held. Older versions do not report it. */
+  /** How many keys are failing, and neither halted nor held. */
   retrying: number.optional(),
   /** Keys whose handler has deferred an event that has not failed. */
   deferred: z.array(z.object({ key: text, nextTryIn: number })).optional(),
@@ -238,18 +235,18 @@ const detailsSchema = z.object({
   fullKeys: z.array(text),
   /** There were too many keys to scan, so these lists cover only the oldest strands. */
   partial: z.boolean(),
-  /** The status of this owner's pruner; null without one, and from older versions. */
-  prune: pruneSchema.nullable().default(null),
-  /** The partitions that this process owns; null for a source without partitions, and from older versions. */
-  partitions: z.array(number).nullable().default(null),
+  /** The status of this owner's pruner; null without one. */
+  prune: pruneSchema.nullable(),
+  /** The partitions that this process owns; null for a source without partitions. */
+  partitions: z.array(number).nullable(),
   /** See `PipelineStatus`. */
-  repairing: z.boolean().default(false),
+  repairing: z.boolean(),
   compared: number.optional(),
   undelivered: number.optional(),
   /** The open transaction for which a start or a repair waits. */
   waitsFor: z.object({ name: text, remedy: text }).optional(),
-  repairs: number.default(0),
-  lastRepair: z.object({ at: text, code: text, rows: number }).nullable().default(null),
+  repairs: number,
+  lastRepair: z.object({ at: text, code: text, rows: number }).nullable(),
   /** See `StartFromStatus`. */
   startFrom: z
     .object({

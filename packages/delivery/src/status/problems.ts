@@ -12,7 +12,6 @@ import { releaseCommand } from '../support/key-commands.js';
 import { groupProblems } from './group-problems.js';
 import { NO_TRENDS, type InstanceDetails } from './instance-details.js';
 import { startOrAbandon, type KeyFacts } from './key-wait.js';
-import { LISTED_KEYS } from './notable-keys.js';
 import { awaitsTransaction, repairProblem } from './opening-problems.js';
 import { besideActions, withAdviceOf } from './one-advice.js';
 import {
@@ -42,7 +41,7 @@ interface ProblemFacts extends Pick<PipelineStatus, 'state' | 'owned' | 'notOpen
   readonly stores?: StoreFacts;
 }
 
-/** What is known of an error beside its text. Other errors than Strandline's have none of it, nor has the report of an older release. */
+/** What is known of an error beside its text. Other errors than Strandline's have none of it. */
 type Remedied = Partial<Remedy> & { readonly causeCode?: string };
 
 /** The facts that a command has read from the stores and the source. They take precedence over a report. */
@@ -487,11 +486,9 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
   const retrying = failing.filter(({ state }) => state !== 'halted' && state !== 'held');
   const [longest] = retrying;
   if (longest !== undefined) {
-    const keys = details.retrying ?? Math.max(retrying.length, details.backoff + details.exhausted);
+    const keys = details.retrying ?? retrying.length;
     const isBrief = longest.age < (details.trends ?? NO_TRENDS).stalledAfter;
-    // The report of an older release has no count, and names only the first few.
-    const isExact = details.retrying === undefined ? failing.length < LISTED_KEYS : !details.partial;
-    const message = `${isExact ? '' : 'at least '}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
+    const message = `${details.partial ? 'at least ' : ''}${count(keys, 'key')} failing, the longest for ${span(longest.age)}`;
     yield problem('KEYS_FAILING', message, {
       ...(awaitsBroker(details) && adviceInOutage(details)),
       ...(isBrief && { severity: 'info' }),

@@ -8,12 +8,8 @@ import type { PartitionStatus, PipelineStatus } from './status.js';
  */
 export class TrendMonitor {
   /** Milliseconds after which a trend is a problem. */
-  stalledAfter: number;
+  stalledAfter: number = NO_TRENDS.stalledAfter * 1_000;
   #session: SessionTrends | null = null;
-
-  constructor(stalledAfter: number = NO_TRENDS.stalledAfter * 1_000) {
-    this.stalledAfter = stalledAfter;
-  }
 
   /** @param now milliseconds of a monotonic clock */
   sample(status: PipelineStatus, now: number): void {
@@ -117,11 +113,10 @@ function isStalled(log: PartitionStatus, before: PartitionStatus | undefined): b
   return watermark === before.watermark && !hasSettledWork(log, before);
 }
 
-type Counts = Pick<PartitionStatus, 'settled'> & Partial<Pick<PartitionStatus, 'ignored'>>;
+type Counts = Pick<PartitionStatus, 'settled' | 'ignored'>;
 
-/** The partitions of an older release lack `ignored`. */
 function hasSettledWork(now: Counts, before: Counts): boolean {
-  return now.settled - (now.ignored ?? 0) > before.settled - (before.ignored ?? 0);
+  return now.settled - now.ignored > before.settled - before.ignored;
 }
 
 function seconds(milliseconds: number): number {

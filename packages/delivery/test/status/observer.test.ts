@@ -37,7 +37,7 @@ function read(details: unknown): InstanceDetails {
 }
 
 describe('the pruning status in a report', () => {
-  it('is bounded, survives JSON, and may be absent in a report of an older release', () => {
+  it('is bounded, and survives JSON', () => {
     const heldBack = Array.from({ length: 50 }, (_, n) => ({
       who: `slot ${String(n)} ${'x'.repeat(1_000)}`,
       at: null,
@@ -68,8 +68,6 @@ describe('the pruning status in a report', () => {
     });
     expect(reported.prune?.heldBack).toHaveLength(10);
     expect(JSON.stringify(reported.prune).length).toBeLessThan(5_000);
-    const { prune: _, ...older } = details;
-    expect(read(older).prune).toBeNull();
   });
 });
 

@@ -11,7 +11,6 @@ import {
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
-  type UntypedTransaction,
 } from '@strandline/core';
 import { checkedEffect, ownHandler } from '@strandline/core/mistakes';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
@@ -48,18 +47,6 @@ export type BatchEffect<Tx, Context extends HandlerContext = HandlerContext> = (
 ) => unknown;
 
 /**
- * The effect for a client of the type `any`, which may be a pg pool or an ORM. Both `tx.query<Row>(…)` and `tx as OrmTransaction`
- * must compile: `any` refuses the first, and `PoolClient` the second. A union can be cast to whatever one member can, and `never`
- * to every type. A plain `never` would vanish from the union, but a type parameter stays.
- * `UntypedTransaction` lets the routes of `routeEffect` declare a type of their own for `tx`.
- */
-type UntypedEffect<Input, Context> = <Other extends never>(
-  tx: PoolClient | (PoolClient & UntypedTransaction) | Other,
-  input: Input,
-  ctx: Context,
-) => unknown;
-
-/**
  * A handler whose SQL effect happens exactly once for each event: the effect and a record of the event commit in one
  * transaction. A recorded event is skipped. If another process is handling the event, this one waits for the outcome.
  *
@@ -78,13 +65,6 @@ export function inbox(
 export function inbox<Tx>(
   adapter: InboxAdapter<Tx>,
   effect: Effect<Tx>,
-  options?: InboxOptions,
-): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
-// A pool of the type `any` selects the first overload that can infer `any` for it. Without this one, `tx` would be `unknown`.
-// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
-export function inbox<Pool>(
-  pool: Pool & PostgresPool,
-  effect: UntypedEffect<OutboxEvent, HandlerContext>,
   options?: InboxOptions,
 ): (event: OutboxEvent, ctx: HandlerContext) => Promise<void>;
 export function inbox<Client extends OrmClient>(
@@ -133,13 +113,6 @@ export function batchInbox(
 export function batchInbox<Tx>(
   adapter: InboxAdapter<Tx>,
   effect: BatchEffect<Tx, BatchContext>,
-  options?: InboxOptions,
-): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
-// A pool of the type `any` selects the first overload that can infer `any` for it. Without this one, `tx` would be `unknown`.
-// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it is inferred as `any`
-export function batchInbox<Pool>(
-  pool: Pool & PostgresPool,
-  effect: UntypedEffect<readonly OutboxEvent[], BatchContext>,
   options?: InboxOptions,
 ): (events: readonly OutboxEvent[], ctx: HandlerContext) => Promise<void>;
 export function batchInbox<Client extends OrmClient>(

@@ -1,4 +1,3 @@
-/* oxlint-disable typescript/no-unnecessary-type-parameters -- see the overloads */
 import type { Dialect } from '../dialect.js';
 import { inParts, type Executor, type Param } from '../executor.js';
 
@@ -19,27 +18,9 @@ export interface Prisma8Transaction {
   query(plan: never): PromiseLike<unknown>;
 }
 
-/*
- * A user's wrapper of the type `typeof prismaExecutor` may know only the last overload.
- *
- * - If it declares its parameters, it must also fit the first one. TypeScript compares overloads with `any` for their type parameters,
- *   hence `Tx`.
- * - Otherwise each parameter gets the union of its types in all overloads, provided that all have the same type parameters. No overload
- *   would accept that union, so the second one makes it `any`. No call matches its `this`.
- * - The third one takes the `...args` of such a wrapper. Only `any` fits its type.
- */
-
 /** Wraps a Prisma transaction. Before Prisma 8 it calls `$executeRawUnsafe`, but all values are bound as parameters. */
-export function prismaExecutor<Tx extends Prisma8Transaction>(tx: Tx, dialect: 'postgres'): Executor;
-// oxlint-disable-next-line typescript/no-explicit-any -- see above
-export function prismaExecutor<_Tx extends Prisma8Transaction>(this: never, ...args: any[]): Executor;
-export function prismaExecutor<_Tx extends Prisma8Transaction>(
-  ...args: (PrismaTransaction & Dialect)[]
-): Executor;
-export function prismaExecutor<_Tx extends Prisma8Transaction>(
-  tx: PrismaTransaction,
-  dialect: Dialect,
-): Executor;
+export function prismaExecutor(tx: Prisma8Transaction, dialect: 'postgres'): Executor;
+export function prismaExecutor(tx: PrismaTransaction, dialect: Dialect): Executor;
 export function prismaExecutor(tx: PrismaTransaction | Prisma8Transaction, dialect: Dialect): Executor {
   if (isPrisma8(tx))
     return {

@@ -17,27 +17,27 @@ export interface PipelineInternals {
   inboxNeeds(): Promise<readonly InboxNeeds[]>;
   /** `destroy` for a pipeline that begins anew in its database. */
   reset(keepsInbox: boolean, together?: Reset['together']): Promise<readonly DestroyItem[]>;
-  /** Throws if the database is a physical copy of a running one, and records that as a start does. Since 0.7.0. */
-  refuseCopy?(): Promise<void>;
-  /** The events in the log that a start would deliver; null if it would not begin there. Since 0.7.0. */
-  unreadEvents?(signal: AbortSignal): Promise<number | null>;
-  /** For `status`. Since 0.7.0. */
-  formerOffset?(): Promise<FormerOffsetView | null>;
-  /** For `status`: another server has saved the offset. Since 0.7.0. */
-  otherServer?(): Promise<Hazard | null>;
-  /** For `status`: the error with which a start would stop, unless `onGap` repairs it. Since 0.7.0. */
-  startRefusal?(signal: AbortSignal, hasFailed?: boolean): Promise<StrandlineError | null>;
-  /** Whether the next start is the first. Throws if that start would stop before it reads the rows. Since 0.7.0. */
-  checkFirstStart?(signal: AbortSignal): Promise<boolean>;
-  /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. Since 0.7.0. */
-  rehearseStart?(signal: AbortSignal): Promise<void>;
-  /** The offsets of every environment in the pipeline's store. Since 0.7.0. */
-  readonly storedOffsets?: Pick<StoredOffsets, 'list' | 'remove'>;
-  /** The stored name of the offset, if the server answers that the database is gone; otherwise null. Since 0.7.0. */
-  offsetOfDroppedDatabase?(): Promise<string | null>;
+  /** Throws if the database is a physical copy of a running one, and records that as a start does. */
+  refuseCopy(): Promise<void>;
+  /** The events in the log that a start would deliver; null if it would not begin there. */
+  unreadEvents(signal: AbortSignal): Promise<number | null>;
+  /** For `status`. */
+  formerOffset(): Promise<FormerOffsetView | null>;
+  /** For `status`: another server has saved the offset. */
+  otherServer(): Promise<Hazard | null>;
+  /** For `status`: the error with which a start would stop, unless `onGap` repairs it. */
+  startRefusal(signal: AbortSignal, hasFailed?: boolean): Promise<StrandlineError | null>;
+  /** Whether the next start is the first. Throws if that start would stop before it reads the rows. */
+  checkFirstStart(signal: AbortSignal): Promise<boolean>;
+  /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. */
+  rehearseStart(signal: AbortSignal): Promise<void>;
+  /** The offsets of every environment in the pipeline's store. */
+  readonly storedOffsets: Pick<StoredOffsets, 'list' | 'remove'>;
+  /** The stored name of the offset, if the server answers that the database is gone; otherwise null. */
+  offsetOfDroppedDatabase(): Promise<string | null>;
 }
 
-/** Undefined for a pipeline of an older release. */
+/** Undefined for anything but the result of `definePipeline`. */
 export function internalsOf(pipeline: Pipeline): PipelineInternals | undefined {
   return (pipeline as { [INTERNALS]?(): PipelineInternals | undefined } | null | undefined)?.[INTERNALS]?.();
 }

@@ -79,11 +79,11 @@ export interface Pipeline extends AsyncDisposable {
   diagnose(): readonly Finding[];
   /**
    * The source's checks for `strandline doctor`, including a dry run of a start from where the pipeline would resume.
-   * Changes nothing. Absent from older releases, which a config may import.
+   * Changes nothing.
    */
-  diagnoseSource?(request: DiagnosisRequest): Promise<readonly Finding[]>;
-  /** The checks that a start makes of the stores, for `strandline doctor`. Changes nothing. Absent from older releases. */
-  diagnoseStores?(request: Pick<DiagnosisRequest, 'signal' | 'log'>): Promise<readonly Finding[]>;
+  diagnoseSource(request: DiagnosisRequest): Promise<readonly Finding[]>;
+  /** The checks that a start makes of the stores, for `strandline doctor`. Changes nothing. */
+  diagnoseStores(request: Pick<DiagnosisRequest, 'signal' | 'log'>): Promise<readonly Finding[]>;
   /** Counters for this process, over all its ownership sessions, excluding replays. */
   totals(): Totals;
   /**
@@ -93,9 +93,9 @@ export interface Pipeline extends AsyncDisposable {
   details(): InstanceDetails;
   /**
    * Sets how long a stall, a run of failures or a growing backlog may last before it is a problem. Default one minute.
-   * The admin server calls it with its `stalledAfter`. Absent from older releases, which a config may import.
+   * The admin server calls it with its `stalledAfter`.
    */
-  setStalledAfter?(milliseconds: number): void;
+  setStalledAfter(milliseconds: number): void;
   /**
    * Waits until an event is delivered, parked or skipped. It works from any process that has the pipeline's definition,
    * before the row has been read and after it was handled. Throws `PIPELINE_CONFIG` without `history`, `PIPELINE_CONTROL` for
@@ -133,10 +133,9 @@ export interface Pipeline extends AsyncDisposable {
   /**
    * Gives up the events that one key has now in every pipeline of the outbox, and deletes their dead letters, stored payloads and outbox
    * rows. Check `remainingRows` in the result. It works from any process, and can be repeated. Throws `PIPELINE_CONFIG` without `history`
-   * or an outbox table, and `PIPELINE_ERASE`. Every pipeline of `definePipeline` has it, but one that was built by hand or by
-   * an older release may not.
+   * or an outbox table, and `PIPELINE_ERASE`.
    */
-  erase?(options: EraseOptions): Promise<EraseReport>;
+  erase(options: EraseOptions): Promise<EraseReport>;
   /**
    * Finds the committed outbox rows that were never delivered and that the stream will not deliver. Unless it accepts something, it changes
    * nothing. It works from any process, also while the pipeline runs. Throws `VERIFY_UNAVAILABLE`, for example without `history`.
@@ -155,7 +154,7 @@ export interface Pipeline extends AsyncDisposable {
   /** The admin client for dead letters; null without `deadLetters`. Closed when the pipeline stops. */
   readonly deadLetters: DeadLetterClient | null;
   /** The recorded events; null without `history`. Closed like `deadLetters`. */
-  readonly history?: HistoryClient | null;
+  readonly history: HistoryClient | null;
   /**
    * Shows the saved offset, and changes it while the pipeline is not running. Closed when the pipeline stops.
    */

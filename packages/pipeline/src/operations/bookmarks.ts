@@ -63,7 +63,7 @@ export interface BookmarkClient {
   /** Returns whether the bookmark existed. */
   delete(name: string): Promise<boolean>;
   /** How long bookmarks stay usable, for `strandline doctor`. */
-  diagnose?(): Promise<readonly Finding[]>;
+  diagnose(): Promise<readonly Finding[]>;
 }
 
 export class BookmarkOperations implements BookmarkClient {

@@ -42,13 +42,12 @@ export interface RecordedEvent {
   readonly row?: MissingContent;
 }
 
-// oxlint-disable-next-line typescript/consistent-type-definitions -- an interface would not be assignable to a Record
-type KeyQuery = {
+interface KeyQuery {
   /** 1 to 1,000,000, by default 100. */
   readonly limit?: number | undefined;
   /** Adds each event's type and group, from its dead letter, the history's payloads or its outbox row. */
   readonly describe?: boolean;
-};
+}
 
 export interface KeyEvents {
   readonly key: string;
@@ -76,9 +75,9 @@ export interface HistoryClient {
   ofKey(key: string, options?: KeyQuery): Promise<KeyEvents>;
   /**
    * The payload of one of a key's newest 1,000 events, up to 16,384 characters. Throws `PIPELINE_KEY_UNKNOWN` if it is not recorded,
-   * or its row is gone or has changed. Absent from older releases, which a config may import, and which lack `describe` too.
+   * or its row is gone or has changed.
    */
-  payload?(key: string, event: Pick<RecordedEvent, 'id' | 'position'>): Promise<PayloadView>;
+  payload(key: string, event: Pick<RecordedEvent, 'id' | 'position'>): Promise<PayloadView>;
   coverage(): Promise<HistoryCoverage>;
 }
 

@@ -1,4 +1,4 @@
-import { advise, databaseOf, forPipeline, type Offset, type Remedy } from '@strandline/core';
+import { advise, forPipeline, type Offset, type Remedy } from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf, RETIRE } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
 import { START_ENTRIES } from '../ledger/records.js';
@@ -93,12 +93,6 @@ async function readerOf(
       'it has not finished a start snapshot, a repair or its startFrom events',
       advise`Let it run until it has.`,
     );
-  if (await isRunByEarlierRelease(config, pipeline, offset))
-    throw unchecked(
-      pipeline,
-      'its owner runs a release before 0.7.0, which would take the erased rows for lost',
-      advise`Upgrade all its processes.`,
-    );
   const state = await store.state(pipeline);
   // An offset without `historyMark` shows that its owner kept no history. That holds only if an owner has saved the
   // offset, because an operator's change removes the mark too.
@@ -132,20 +126,6 @@ async function readerOf(
     idOf: (id) => idFor(identity, own.identity, id),
     ownIdOf: (id) => idFor(own.identity, identity, id),
   };
-}
-
-/**
- * Whether a release before 0.7.0 is running the pipeline. Such an owner does not save its address with the offset. A
- * stopped pipeline does not count, because its next start may be the upgrade.
- */
-async function isRunByEarlierRelease(
-  { source, offsets }: EraseContext['config'],
-  pipeline: string,
-  { identity }: Offset,
-): Promise<boolean> {
-  if (recordsOf(identity).ownerAddress !== undefined || databaseOf(source)?.address === undefined)
-    return false;
-  return (await offsets.instances.list(pipeline)).some(({ state }) => state === 'running');
 }
 
 export function unchecked(

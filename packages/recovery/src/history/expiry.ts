@@ -74,8 +74,7 @@ export class Expiry {
     const interval = Math.min(INTERVAL, (config.history?.retention ?? Infinity) / 4);
     while (!this.#isStopped()) {
       try {
-        // Restore the pin for the keys that replays hold. A failover may have lost it, and earlier releases did not
-        // take it.
+        // Restore the pin for the keys that replays hold. A failover may have lost it.
         await pinHeldKeys(config);
         // Sweeping twice as many ids as were added keeps those of deleted rows from piling up.
         await this.#sweep(2 * (await this.#expire()));

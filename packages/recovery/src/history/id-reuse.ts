@@ -109,17 +109,11 @@ export class IdReuse {
     // that period, so it is another one.
     if (expiredChecksum !== null && committedAt > Date.now() - (config.history?.retention ?? 0)) return true;
     const origin = originOf(entry, stream.identity);
-    return entries.some(({ transaction, checksum, ...other }) => {
-      if (transaction === undefined || checksum === undefined) return false;
+    return entries.some((other) => {
       if (other.filtered === true || other.position === entry.position) return false;
       const identity = this.#owned.spans.find(({ id }) => id === other.span)?.identity ?? {};
-      const seenAt = Date.parse(recordedTimeOf(transaction));
-      return !isRedelivery(
-        originOf({ ...other, transaction, checksum }, identity),
-        seenAt,
-        origin,
-        committedAt,
-      );
+      const seenAt = Date.parse(recordedTimeOf(other.transaction));
+      return !isRedelivery(originOf(other, identity), seenAt, origin, committedAt);
     });
   }
 

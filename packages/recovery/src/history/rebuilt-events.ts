@@ -49,8 +49,8 @@ export function rebuiltDigestOf(
   return hash('sha256', `${String(checksumOf({ type, payloadText }))} ${id}`, 'base64url').slice(0, 12);
 }
 
-/** Both digests of an event. The second uses the payload's exact text, and is the one that version 0.4.0 writes and reads. */
-export function rebuiltDigestsOf(event: OutboxEvent): string[] {
+/** The marks that may be stored for an event. Version 0.4.0 stored the digest of the payload's exact text. */
+function rebuiltDigestsOf(event: OutboxEvent): string[] {
   return [rebuiltDigestOf(event), rebuiltDigestOf(event, event.payloadText)];
 }
 

@@ -77,10 +77,10 @@ export function expiredRecordOf(id: string, recorded: RecordedId | undefined): R
 
 /** The entries of an id as they will be remembered, and its expired event if it has one. */
 export function recordsOfId(id: string, recorded: RecordedId): readonly RememberedId[] {
-  const records = (recorded.entries ?? []).map(({ key, transaction, checksum = null }) => ({
+  const records = (recorded.entries ?? []).map(({ key, transaction, checksum }) => ({
     id,
     checksum,
-    stamp: transaction && keyStampOf({ key, transaction }),
+    stamp: keyStampOf({ key, transaction }),
   }));
   const expired = expiredRecordOf(id, recorded);
   return records.length > 0 && expired.checksum === null ? records : [...records, expired];

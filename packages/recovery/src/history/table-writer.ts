@@ -155,11 +155,12 @@ async function isInLog(
     if (span === undefined || other.key !== key || isVoid(span, spans)) continue;
     // A span that was cut keeps the entries after its end.
     if (isLogSpan(span) && compare(position, span.through) > 0) continue;
-    const indexed = checksum === undefined ? undefined : { id, checksum };
-    const needsEntry = indexed === undefined || wasUndeliverable(indexed);
-    const stored = needsEntry ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed) : indexed;
+    const indexed = { id, checksum };
+    const stored = wasUndeliverable(indexed)
+      ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed)
+      : indexed;
     // An inconclusive comparison counts as recorded, because an undeliverable row may have been corrected in between.
-    if (stored?.id === id && matchRow(stored, { ...entry, type }) !== 'other') return true;
+    if (stored.id === id && matchRow(stored, { ...entry, type }) !== 'other') return true;
   }
   return false;
 }

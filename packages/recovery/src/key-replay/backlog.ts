@@ -21,8 +21,7 @@ import { withTakenAt } from '../replay/request/targets.js';
  *
  * Such an event either follows the saved offset, because it is unread, held or being retried, or is a dead letter.
  * Neither leaves a trace once the event is handled, so the offset and the keys with dead letters are noted when a
- * bookmark is created. The note is in the SQL store, because the offset store must not hold keys, and the bookmark must
- * stay as earlier releases read it.
+ * bookmark is created. The note is in the SQL store, because the offset store must not hold keys.
  */
 export interface Backlog {
   /** The saved offset at that point; null if it is unknown. */

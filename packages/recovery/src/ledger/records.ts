@@ -98,7 +98,7 @@ export type GapNote = Omit<Frozen<z.infer<typeof gap>>, 'state'> & {
   readonly state: 'open' | 'unrecorded' | 'compared';
 };
 
-/** The name of a doubt that concerns no gap. It is stored as a `GAP` without missing rows, so that every release reports it. */
+/** The name of a doubt that concerns no gap. It is stored as a `GAP` without missing rows. */
 export type LoneDoubt = 'reused ids' | `lost commits of epoch ${string}`;
 export const isLoneDoubt = (name: string): boolean => /^(?:reused ids$|lost commits of epoch )/.test(name);
 
@@ -355,7 +355,7 @@ const backlog = z.object({
 });
 /**
  * By a hash of a bookmark's name, its `Backlog`, whose keys are in the pages. `createdAt` identifies the bookmark,
- * because an earlier release may have deleted it and created another one with the same name. `bookmark create`, 0.4.0.
+ * because the note can outlast it, and another bookmark can take its name. `bookmark create`, 0.4.0.
  */
 export const BACKLOG = kind('backlog:', {
   note: json(backlog.nullable()),

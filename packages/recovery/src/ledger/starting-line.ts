@@ -8,9 +8,9 @@ import { AWAITED, BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from '
  * then the log. The line is a list of ids, and not just the highest id, because a transaction can take the id 7 before
  * the set-up and commit after it, when row 8 is already there.
  *
- * The line of an empty outbox is stored in the record `SET_UP`, where version 0.6.0 finds it too. Any other line is
- * stored in `LINE`. Version 0.6.0 takes every `SET_UP` as confirmation of a new environment, which would be wrong for
- * an outbox with rows: they may be the undelivered events of a database that has moved.
+ * The line of an empty outbox is stored in the record `SET_UP`, which also confirms that the environment is new.
+ * Any other line is stored in `LINE`, because the rows of its outbox may be the undelivered events of a database that
+ * has moved.
  */
 
 /**

@@ -223,10 +223,9 @@ async function isRecordedWithKey(
 ): Promise<boolean> {
   const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
   const row = { key: event.key, transaction: event.transaction };
-  // An `unknown` match counts as recorded, because a store of an earlier release returns no transactions.
   return (recorded.get(event.id)?.entries ?? []).some(
     ({ key, transaction }) =>
-      matchRow({ key, transaction }, row, { sameStrand: true, sameCommit: true }) !== 'other',
+      matchRow({ key, transaction }, row, { sameStrand: true, sameCommit: true }) === 'same',
   );
 }
 

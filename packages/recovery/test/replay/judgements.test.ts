@@ -2,7 +2,6 @@ import type { HeldKey } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { beginTurn, joinQueue, type Holder } from '../../src/replay/holds/hold-queue.js';
 import { noteOf } from '../../src/replay/holds/hold-store.js';
-import { hasSavedSince } from '../../src/replay/holds/live-handlers.js';
 import { clearsKeys, isRebuild, modeOf } from '../../src/replay/request/mode.js';
 
 test.each([
@@ -102,27 +101,5 @@ describe('beginning a turn', () => {
   ])('$story', ({ own, request, known, spoiled }) => {
     const turn = beginTurn([own, ...others], holder(request), known);
     expect(typeof turn === 'string' ? turn : turn?.map((one) => noteOf(one)?.spoiledBy)).toEqual(spoiled);
-  });
-});
-
-describe('an owner of version 0.4.0', () => {
-  const idle = { settled: 10, unsaved: 0, releasing: 0, overflowing: 0, lettersAvailable: true };
-
-  test.each([
-    ['has saved everything', {}, {}, 1, true],
-    ['has not committed yet, however many reports it makes', { unsaved: 2 }, { unsaved: 2 }, 3, false],
-    ['has saved a part', { unsaved: 2 }, { settled: 15, unsaved: 6 }, 2, false],
-    [
-      'has saved those events, and is busy with other keys',
-      { unsaved: 2 },
-      { settled: 15, unsaved: 5 },
-      2,
-      true,
-    ],
-    ['has just been delivering dead letters', { releasing: 1 }, {}, 2, false],
-    ['has reported no failure to mark them since', { releasing: 1 }, {}, 3, true],
-    ['cannot mark them', { overflowing: 1 }, { lettersAvailable: false }, 3, false],
-  ])('%s', (_, first, last, reports, isSaved) => {
-    expect(hasSavedSince({ ...idle, ...first }, { ...idle, ...last }, reports)).toBe(isSaved);
   });
 });

@@ -53,10 +53,12 @@ describe('the receipts of a group', () => {
     ]);
   });
 
-  test('go key by key if the owner or the replay is of version 0.4.0', () => {
+  test('go key by key for holds without a group', () => {
     const replayHolds = holds().map(({ key, at }) => ({ hold: hashedKey(key, at), busy: [] }));
     expect(reportOf(holds())?.replayHolds).toEqual(replayHolds);
-    expect(receiptsFor(holds('a'), { replayHolds }).isComplete).toBe(true);
-    expect(receiptsFor(holds('a'), { replayHolds: replayHolds.slice(1) }).isComplete).toBe(false);
+    expect(receiptsFor(holds(), { replayHolds, replayHoldsSaved: true }).isComplete).toBe(true);
+    expect(
+      receiptsFor(holds(), { replayHolds: replayHolds.slice(1), replayHoldsSaved: true }).isComplete,
+    ).toBe(false);
   });
 });

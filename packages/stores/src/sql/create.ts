@@ -1,7 +1,6 @@
-import type { DeadLetter, DeadLetterStoreClient, DeadLetterStore } from '@strandline/core';
+import type { DeadLetterStoreClient, DeadLetterStore } from '@strandline/core';
 import { Database } from './database/database.js';
 import { SqlDeadLetterAdmin } from './dead-letters/admin-client.js';
-import type { DurationFilter } from './dead-letters/filter.js';
 import type { FeatureGroup } from './database/group-access.js';
 import { HISTORY_GROUP } from './history/schema.js';
 import { ID_LIST_GROUP } from './state/id-lists.js';
@@ -11,16 +10,6 @@ import { tablesOf } from './dead-letters/tables.js';
 import { validate, type DeadLettersOptions, type ValidOptions } from './database/options.js';
 import { STATE_GROUP } from './state/tables.js';
 import { SqlDeadLetters } from './store.js';
-
-/** A `DeadLetterStoreClient` that takes `olderThan` with a unit. */
-interface DeadLetterAdmin extends DeadLetterStoreClient {
-  list(
-    pipeline: string,
-    filter: DurationFilter,
-    page: { readonly after: string | null; readonly limit: number },
-  ): Promise<readonly DeadLetter[]>;
-  retry(pipeline: string, filter: DurationFilter): Promise<readonly string[]>;
-}
 
 /** Every group of tables other than the dead letters. */
 const GROUPS: readonly FeatureGroup[] = [STATE_GROUP, HISTORY_GROUP, ID_LIST_GROUP, KEY_MAPPING_GROUP];
@@ -42,15 +31,6 @@ export function impliedStore(options: DeadLettersOptions): DeadLetterStore {
 
 function openStore(valid: ValidOptions): DeadLetterStore {
   return new SqlDeadLetters(new Database(valid, DEAD_LETTER_GROUP, GROUPS), () => openAdmin(valid));
-}
-
-/**
- * Creates an admin client that lists, retries, skips and discards dead letters. It works from any process.
- *
- * @throws LettersError `LETTERS_CONFIG` for invalid options.
- */
-export function deadLetterDesk(options: DeadLettersOptions): DeadLetterAdmin {
-  return openAdmin(validate(options));
 }
 
 function openAdmin(options: ValidOptions): DeadLetterStoreClient {

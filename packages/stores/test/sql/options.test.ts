@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { deadLetterDesk, deadLetters, LettersError, type DeadLettersOptions } from '../../src/sql/index.js';
+import { deadLetters, LettersError, type DeadLettersOptions } from '../../src/sql/index.js';
 
 const postgres = { url: 'postgres://u:secret@host/shop' };
 const mysql = { url: 'mysql://u:secret@host/shop' };
@@ -56,13 +56,11 @@ describe('the error names an invalid option and its rule', () => {
     ['a timeout of 0', { mysql, statementTimeout: 0 }, /statementTimeout is 0: must be at least 1 ms/],
     ['an infinite timeout', { mysql, connectTimeout: Infinity }, /connectTimeout is Infinity/],
   ])('%s', (_, options, says) => {
-    for (const make of [deadLetters, deadLetterDesk]) {
-      const error = thrownBy(() => make(options as DeadLettersOptions));
-      expect(error).toBeInstanceOf(LettersError);
-      expect(error).toMatchObject({ code: 'LETTERS_CONFIG', transient: false });
-      expect((error as LettersError).message).toMatch(says);
-      expect(inspect(error, { depth: 9 })).not.toContain('secret');
-    }
+    const error = thrownBy(() => deadLetters(options as DeadLettersOptions));
+    expect(error).toBeInstanceOf(LettersError);
+    expect(error).toMatchObject({ code: 'LETTERS_CONFIG', transient: false });
+    expect((error as LettersError).message).toMatch(says);
+    expect(inspect(error, { depth: 9 })).not.toContain('secret');
   });
 });
 

@@ -1,13 +1,6 @@
-import type { PipelineStatus } from '@strandline/pipeline';
 import { isOwner, one, owned, type Instrument } from './instrument.js';
-import type { MetricsSnapshot } from './snapshots.js';
 
 const BREAKER_STATES = ['closed', 'open', 'recovering', 'off'] as const;
-
-/** A config may import an older release, whose status lacks the newer fields. */
-function statusOf({ status }: MetricsSnapshot): Partial<PipelineStatus> {
-  return status;
-}
 
 /** The metrics that distinguish delivered events from merely settled ones. */
 export const DELIVERY: readonly Instrument[] = [
@@ -26,7 +19,7 @@ export const DELIVERY: readonly Instrument[] = [
     labels: ['state'],
     help: '1 for the state of the circuit breaker, 0 for the others',
     read: (snapshot) => {
-      const current = statusOf(snapshot).breaker?.state;
+      const current = snapshot.status.breaker?.state;
       if (!isOwner(snapshot) || current === undefined) return [];
       return BREAKER_STATES.map((state) => ({ labels: { state }, value: state === current ? 1 : 0 }));
     },
@@ -37,7 +30,7 @@ export const DELIVERY: readonly Instrument[] = [
     unit: '1',
     labels: [],
     help: '1 while all keys wait because the destination asked for a pause, as with 429 and Retry-After',
-    read: owned((snapshot) => (typeof statusOf(snapshot).breaker?.throttledUntil === 'string' ? 1 : 0)),
+    read: owned((snapshot) => (typeof snapshot.status.breaker?.throttledUntil === 'string' ? 1 : 0)),
   },
   {
     name: 'strandline_hung_handlers',
@@ -45,6 +38,6 @@ export const DELIVERY: readonly Instrument[] = [
     unit: '{call}',
     labels: [],
     help: 'Handler calls still running after handlerTimeout, or after 30 seconds without one',
-    read: (snapshot) => one(statusOf(snapshot).hungCalls?.length),
+    read: (snapshot) => one(snapshot.status.hungCalls.length),
   },
 ];

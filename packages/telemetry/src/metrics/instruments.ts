@@ -322,8 +322,7 @@ const GAUGES: readonly Instrument[] = [
       if (!isOwner(snapshot)) return [];
       const { strands: live, running, stuck, backoff, exhausted, halted, held, parked } = snapshot.status;
       const [full, releasing] = [snapshot.status.fullKeys.length, snapshot.status.releasing.length];
-      // An older release, which a config may import, reports no overflow.
-      const { overflowing = 0, heldReleased = 0 } = snapshot.status as Partial<typeof snapshot.status>;
+      const { overflowing, heldReleased } = snapshot.status;
       return each('state', {
         live,
         running,

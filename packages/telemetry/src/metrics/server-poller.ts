@@ -1,6 +1,6 @@
 import type { DeadLetterCounts, Logger, LogState } from '@strandline/core';
 import { unlessAborted, withDeadline } from '@strandline/core/timing';
-import type { Pipeline, DeadLetterClient } from '@strandline/pipeline';
+import type { Pipeline } from '@strandline/pipeline';
 
 /** The minimum milliseconds between polls. Each poll opens a connection to the server. */
 export const POLL_INTERVAL = 15_000;
@@ -104,12 +104,8 @@ export class ServerPoller {
   async #letters(): Promise<ServerStats['letters']> {
     const { deadLetters } = this.#pipeline;
     if (deadLetters === null) return null;
-    // An older release, which a config may import, has no separate count of parked keys.
-    const [counts, parked] = await Promise.all([
-      deadLetters.counts(),
-      (deadLetters as Partial<DeadLetterClient>).parkedKeys?.(),
-    ]);
-    return { ...counts, parkedKeys: parked ?? counts.keys };
+    const [counts, parkedKeys] = await Promise.all([deadLetters.counts(), deadLetters.parkedKeys()]);
+    return { ...counts, parkedKeys };
   }
 }
 

@@ -259,7 +259,9 @@ describe('server polls', () => {
     let now = 0;
     let counts = (): Promise<object> => Promise.reject(new Error('unreachable'));
     const shop = new Shop('shop', () => Promise.resolve(log));
-    Object.defineProperty(shop.pipeline, 'deadLetters', { value: { counts: () => counts(), close } });
+    Object.defineProperty(shop.pipeline, 'deadLetters', {
+      value: { counts: () => counts(), parkedKeys: () => 1, close },
+    });
     const poller = new ServerPoller(shop.pipeline, () => now);
     poller.latest();
     await poller.idle();
@@ -278,7 +280,7 @@ describe('server polls', () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const shop = new Shop('shop', () => Promise.resolve(log));
     Object.defineProperty(shop.pipeline, 'deadLetters', {
-      value: { counts: () => new Promise(() => undefined), close },
+      value: { counts: () => new Promise(() => undefined), parkedKeys: () => 0, close },
     });
     const poller = new ServerPoller(shop.pipeline, () => 0);
     poller.latest();

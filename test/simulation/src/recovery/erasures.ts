@@ -132,11 +132,8 @@ export class Erasures {
     };
     // Replays wait for its deletion as for one of pruning.
     world.isPruning = true;
-    const outcome = await world.runIn(
-      new Client(world, 'erase'),
-      timeout,
-      (pipeline) =>
-        pipeline.erase?.({ key, review }) ?? Promise.reject(new Error('The pipeline cannot erase.')),
+    const outcome = await world.runIn(new Client(world, 'erase'), timeout, (pipeline) =>
+      pipeline.erase({ key, review }),
     );
     world.isPruning = false;
     if (outcome.kind !== 'done') {

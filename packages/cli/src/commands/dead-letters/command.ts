@@ -42,11 +42,10 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
       options,
       { needs: 'deadLetters', keepLogLevel: true, confirms },
       async (context, [pipeline]) => {
-        // An older release would ignore the group, and act on every dead letter.
         if (options.group !== undefined && context.client.groupOf === undefined)
           throw new CliError(
             'CLI_PIPELINE',
-            `Pipeline ${pipeline.name} has no groups, or its config imports an older release. Nothing was changed.`,
+            `Pipeline ${pipeline.name} has no groups. Nothing was changed.`,
             'Select the dead letters with --key.',
           );
         const explain = explainKeys(pipeline);

@@ -36,15 +36,10 @@ export function withFilter(command: Command): Command {
 }
 
 export function withState(command: Command): Command {
-  const option = new Option(
-    '--state <state>',
-    'only this state; unresolved means waiting or skipped, and held is its deprecated name',
-  ).choices(['unresolved', ...UNRESOLVED, 'handled', 'discarded', 'all', 'held']);
-  const check = option.parseArg?.bind(option);
   return command.addOption(
-    option
-      .default('unresolved')
-      .argParser((value) => (value === 'held' ? 'unresolved' : check?.(value, value))),
+    new Option('--state <state>', 'only this state; unresolved means waiting or skipped')
+      .choices(['unresolved', ...UNRESOLVED, 'handled', 'discarded', 'all'])
+      .default('unresolved'),
   );
 }
 

@@ -28,7 +28,7 @@ export async function retry(
     const question = `Retry all dead letters? ${countsLine(pipeline, await client.counts()).trimEnd()}.`;
     await confirm(question, yes, streams);
   }
-  const before = options.key === undefined ? undefined : await client.waitingKeys?.([options.key]);
+  const before = options.key === undefined ? undefined : await client.waitingKeys([options.key]);
   const released = await client.retry({ ...filterOf(options), ...(state === undefined ? {} : { state }) });
   const keys = released.map((key) => shortKey(key));
   const counts = await client.counts();

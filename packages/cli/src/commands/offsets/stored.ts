@@ -1,13 +1,12 @@
-import { internalsOf, type OffsetMove, type Pipeline } from '@strandline/pipeline';
+import { internalsOf, type OffsetMove, type Pipeline, type PipelineInternals } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import type { PipelineFlags } from '../../command-kit/options.js';
-import { unsupported } from '../../config/capabilities.js';
 import { CliError } from '../../errors.js';
 import { written, type Streams } from '../../output/streams.js';
 import { amount, json, printable, table } from '../../output/text.js';
 import type { ChangeOptions } from './change.js';
 
-type StoredOffsets = NonNullable<NonNullable<ReturnType<typeof internalsOf>>['storedOffsets']>;
+type StoredOffsets = PipelineInternals['storedOffsets'];
 type StoredOffset = Awaited<ReturnType<StoredOffsets['list']>>[number];
 type Removal = Awaited<ReturnType<StoredOffsets['remove']>>;
 
@@ -58,7 +57,7 @@ export async function removeIfDropped(
   options: ChangeOptions,
   streams: Streams,
 ): Promise<void> {
-  const name = (await internalsOf(pipeline)?.offsetOfDroppedDatabase?.()) ?? null;
+  const name = (await internalsOf(pipeline)?.offsetOfDroppedDatabase()) ?? null;
   if (name === null) throw error;
   const reason = 'The database no longer exists. ';
   const removal = await confirmedRemoval(pipeline, name, reason, options, streams);
@@ -99,6 +98,10 @@ function removalText({ name, offset, replays }: Removal): string {
 
 function storeOf(pipeline: Pipeline): StoredOffsets {
   const store = internalsOf(pipeline)?.storedOffsets;
-  if (store === undefined) throw unsupported('listing or removing offsets')(pipeline.name);
-  return store;
+  if (store !== undefined) return store;
+  throw new CliError(
+    'CLI_CONFIG_INVALID',
+    `Pipeline ${pipeline.name} is a wrapper, which does not lead to its stored offsets.`,
+    'Export the result of definePipeline itself.',
+  );
 }

@@ -119,7 +119,7 @@ function run<Options extends RebuildCommandOptions>(
   ) => Promise<ReplayOutcome>,
 ): Promise<void> {
   const confirms = options.dryRun === true ? undefined : `A ${name}`;
-  return runner.run(options, { needs: name, confirms }, async ({ streams }, [pipeline]) => {
+  return runner.run(options, { confirms }, async ({ streams }, [pipeline]) => {
     const outcome = await action(
       pipeline,
       { ...options, dotenv: currentInvocation().dotenv },

@@ -165,6 +165,6 @@ function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): vo
 }
 
 /** Empty if the preview fails: the replay then reports the error itself, or resumes past the part that cannot be read. */
-async function previewedText(pipeline: Partial<Pipeline>, options: ReplayOptions): Promise<string> {
-  return previewText((await pipeline.previewReplay?.(options).catch(() => undefined)) ?? {});
+async function previewedText(pipeline: Pipeline, options: ReplayOptions): Promise<string> {
+  return previewText(await pipeline.previewReplay(options).catch(() => ({})));
 }

@@ -64,7 +64,7 @@ function list(head: string, counted: readonly NamedCount[]): string {
   return table([[head, 'EVENTS'], ...counted.map(({ name, events }) => [visible(name), String(events)])]);
 }
 
-/** The warning about a range that lacks events, and the order of table rows. A pipeline of an older release has neither. */
+/** The warning about a range that lacks events, and the order of table rows. */
 export function previewText({
   omissions = [],
   tableOrder = null,

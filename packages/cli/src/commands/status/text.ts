@@ -297,13 +297,12 @@ function section<T>(name: string, items: readonly T[], row: (item: T) => string[
 /** The status lines that distinguish delivered events from merely settled ones. */
 function deliveryFacts(details: InstanceDetails): (readonly [string, string])[] {
   const { succeeded, parkedEvents, skippedEvents, breaker } = details;
-  const facts: (readonly [string, string])[] = [];
-  if (succeeded !== null) {
-    const counts = `${String(succeeded)} succeeded, ${String(parkedEvents)} parked, ${String(skippedEvents)} skipped`;
-    const filtered = details.filtered > 0 ? `, ${String(details.filtered)} filtered` : '';
-    const ignored = details.ignored > 0 ? `, ${String(details.ignored)} ignored` : '';
-    facts.push(['events', `${counts}${filtered}${ignored} since the takeover`]);
-  }
+  const counts = `${String(succeeded)} succeeded, ${String(parkedEvents)} parked, ${String(skippedEvents)} skipped`;
+  const filtered = details.filtered > 0 ? `, ${String(details.filtered)} filtered` : '';
+  const ignored = details.ignored > 0 ? `, ${String(details.ignored)} ignored` : '';
+  const facts: (readonly [string, string])[] = [
+    ['events', `${counts}${filtered}${ignored} since the takeover`],
+  ];
   if (breaker !== null) facts.push(['breaker', breakerText(breaker)]);
   return facts;
 }

@@ -1,4 +1,3 @@
-import { asSentence, pasteable, REPAIR_STEPS } from '@strandline/core';
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
 import { amount, printable, table } from '../../output/text.js';
 
@@ -61,13 +60,11 @@ function causeText({ gap, causeCode = gap?.code }: VerifyReport): string[] {
 }
 
 export function adviceText(report: VerifyReport): string {
-  const { gap, missing, undeliverable, doubts, remedy } = report;
+  const { gap, missing, undeliverable, doubts, remedy = '' } = report;
   if (gap === null && missing === undeliverable) return doubtsText(report);
-  // A pipeline of an older release gives no remedy.
-  const { remedy: repair } = pasteable(asSentence(REPAIR_STEPS), undefined);
   // The risks come before the advice, because some of them need a step before the repair.
   const risks = report.risks.length === 0 ? '' : risksText(report);
-  return `${doubts.map(({ problem }) => `${printable(problem)}\n`).join('')}${risks}${remedy ?? repair}\n`;
+  return `${doubts.map(({ problem }) => `${printable(problem)}\n`).join('')}${risks}${remedy}\n`;
 }
 
 export function risksText({ risks }: VerifyReport): string {

@@ -13,7 +13,7 @@ export interface Started {
   readonly exported: Variables;
 }
 
-/** The variable for which `env()` has thrown. Only the message has it, because the config may import an older release. */
+/** The variable for which `env()` has thrown. Only the message names it. */
 export function missingIn(error: unknown): string | undefined {
   if (!isStrandlineError(error)) return undefined;
   return /The environment variable (\S+) is not set\./.exec(error.message)?.[1];

@@ -87,7 +87,7 @@ function sourceVariables(
     used.filter((name) => matches(addresses.get(name) ?? ''));
   const url = databaseOf(source)?.settings().url ?? null;
   if (url === null) {
-    // A Kafka source, the user's own or an older release's does not tell. With literal brokers, the SQL store's URL stands in.
+    // A Kafka source or the user's own does not tell. With literal brokers, the SQL store's URL stands in.
     const brokers = having(isHostList);
     return brokers.length > 0 ? brokers : used;
   }

@@ -32,8 +32,6 @@ export function readYaml(file: string, given?: YamlInput): YamlConfig {
   const secrets = references.expansions;
   const tree = new YamlTree(file, references.markedText);
   const errors = new FieldErrors(file, secrets, (path) => tree.lineOf(path));
-  const expand = (text: string, path: FieldPath): string =>
-    references.resolve(text, path, tree.textAt([...path.slice(0, -1), 'partitions']) !== undefined);
   const warnings: string[] = [];
   const resolve = (parsed: unknown, path: FieldPath): unknown => {
     const value = isUncheckedText(path) ? (tree.textAt(path) ?? parsed) : parsed;
@@ -50,12 +48,12 @@ export function readYaml(file: string, given?: YamlInput): YamlConfig {
       );
     if (typeof value !== 'string') return value;
     if (SECRET_FIELD.test(fieldName(path)) && !secrets.has(value)) secrets.set(value, '<hidden>');
-    const text = errors.at(path, 'env', () => expand(value, path));
+    const text = errors.at(path, 'env', () => references.resolve(value, path));
     return text === references.unmarked(value) ? text : referencedValue(text, path);
   };
   const textAt = (path: FieldPath): string | undefined => {
     const text = tree.textAt(path);
-    return text === undefined ? undefined : expand(text, path);
+    return text === undefined ? undefined : references.resolve(text, path);
   };
   return { data: resolve(tree.data, []), errors, textAt, warnings };
 }

@@ -35,12 +35,8 @@ export class References {
     return text.replaceAll(MARK, (mark, index: string) => this.#found[Number(index)] ?? mark);
   }
 
-  /**
-   * Replaces the marks in one string. Throws `PIPELINE_CONFIG` for a variable that is not set.
-   *
-   * @param hasPartitions the string's mapping has the field `partitions`
-   */
-  resolve(text: string, path: FieldPath, hasPartitions: boolean): string {
+  /** Replaces the marks in one string. Throws `PIPELINE_CONFIG` for a variable that is not set. */
+  resolve(text: string, path: FieldPath): string {
     const resolved = text.replaceAll(MARK, (mark, index: string) => {
       const reference = this.#found[Number(index)] ?? mark;
       if (reference.startsWith('$$')) return reference.slice(1);
@@ -52,13 +48,7 @@ export class References {
           'Write ${NAME} or ${NAME:-default}, or $${…} for that literal text.',
         );
       // The relays have their own placeholders.
-      if (ADDRESS_FIELDS.includes(path.at(-1)) && (name === 'type' || name === 'key')) return reference;
-      // A file from before that option may have a variable of this name.
-      if (
-        ADDRESS_FIELDS.includes(path.at(-1)) &&
-        name === 'partition' &&
-        (hasPartitions || (fallback === undefined && this.#variable(name, '') === ''))
-      )
+      if (ADDRESS_FIELDS.includes(path.at(-1)) && ['type', 'key', 'partition'].includes(name))
         return reference;
       if (path.includes('topic') && (name === 'type' || name === 'aggregate')) return reference;
       const value = this.#variable(name, fallback);

@@ -56,17 +56,6 @@ export interface TableSize {
   readonly slowLookUp: ScanReason | null;
 }
 
-/** The result of the deprecated `OutboxReader.frontier`. */
-export interface Frontier {
-  readonly tables: readonly ({ readonly table: string } & (
-    | { readonly top: (ColumnValue & { readonly id: string }) | null }
-    | { readonly reason: ScanReason; readonly rows: number }
-  ))[];
-  readonly running: readonly string[] | null;
-  readonly server: string;
-  readonly clock: bigint;
-}
-
 /**
  * Queries the outbox table. It needs only the right to select from it, and works when the log has a gap or the slot is
  * gone. Make one call at a time. A lost connection is reopened once per call; after that the error is transient.
@@ -108,14 +97,8 @@ export interface OutboxReader {
   avoid?(table: string, column: string): Promise<void>;
   /** One result for each table, from which `doctor` estimates the time of a repair. */
   sizes?(): Promise<readonly TableSize[]>;
-  /** @deprecated Never called, because every comparison reads all rows. */
-  frontier?(): Promise<Frontier>;
-  /**
-   * The ids of rows in one consistent snapshot, in pages. A scan is not retried.
-   *
-   * @param above is never passed. It remains for readers that declare it.
-   */
-  scan(rows: ScannedRows, above?: ReadonlyMap<string, ColumnValue>): AsyncIterable<readonly string[]>;
+  /** The ids of rows in one consistent snapshot, in pages. A scan is not retried. */
+  scan(rows: ScannedRows): AsyncIterable<readonly string[]>;
   /**
    * Why a scan may miss whole tables, and what to do about it; null if it cannot. A reader without this method sees
    * every table, or fails.

@@ -184,9 +184,10 @@ export interface ExpiredSegment extends HistorySegment {
   readonly checksums?: readonly RememberedId[];
 }
 
-/** A store written for an earlier release omits `transaction` and `checksum`. Repairs are then slower, and reused ids go unnoticed. */
-export type RecordedEntry = Pick<HistoryEntry, 'key' | 'position' | 'filtered'> &
-  Partial<Pick<HistoryEntry, 'transaction' | 'checksum'>> & { readonly span: number };
+export type RecordedEntry = Pick<
+  HistoryEntry,
+  'key' | 'position' | 'filtered' | 'transaction' | 'checksum'
+> & { readonly span: number };
 
 /**
  * The events that pipelines have read, in commit order. Positions are opaque here: only the caller can compare them.

@@ -73,7 +73,6 @@ export interface SourceSettings {
   readonly start: 'now' | 'earliest' | 'snapshot' | null;
   readonly slot: string | null;
   readonly publication: string | null;
-  /** Absent from the source of an earlier release. */
   readonly demands?: SourceDemands;
 }
 
@@ -92,7 +91,7 @@ export interface IdentifiedDatabase {
   readonly server: string;
   /** Equal for two connections exactly if they reach the same database on the same running server. */
   readonly place: string;
-  /** The user that has logged in, as the server names it. Absent from the source of an earlier release. */
+  /** The user that has logged in, as the server names it. */
   readonly user?: string;
   /**
    * Whose position this is.

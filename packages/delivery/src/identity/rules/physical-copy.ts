@@ -82,7 +82,7 @@ export function copiedVolume(_intent: Intent, facts: Facts): Objection | null {
 function isHere(intent: Intent, facts: Facts, { address, server }: Owner): boolean {
   // After a restart or a failover, an owner names the former server until it has reconnected.
   if (server !== undefined) return facts.seenHere.servers.includes(server);
-  // An older release in a rolling deploy.
+  // The offset is from before 0.7.0, and its owner has reported to this server's store.
   if (address === undefined && facts.seenHere.hasOwner) return true;
   // At a claim the lock is this process's own.
   return intent !== 'claim' && facts.log.isOwned;

@@ -12,8 +12,7 @@ import { crc32 } from 'node:zlib';
 
 /*
  * An id can start over, so its record alone does not show that an event was applied. An event with such an id gets a second
- * record, of its origin. It is a row and not a column, because the inbox may not alter its table, and earlier releases share that
- * table during an upgrade and after a rollback.
+ * record, of its origin. It is a row and not a column, because the inbox may not alter its table.
  *
  *     id record       the digest of table and id (32 bytes)
  *     origin record   the first 20 bytes of that digest, and checksums of content, transaction and server (4 bytes each)

@@ -1,4 +1,3 @@
-/* oxlint-disable typescript/no-unnecessary-type-parameters -- see WrapperArguments */
 import {
   INBOX_NEEDS,
   inboxNeedsOf,
@@ -18,30 +17,14 @@ import { effectAsHandler, routeAsEffect } from './errors.js';
 import { RouteTable } from './route-table.js';
 import type { CompleteRoutes, RouteOptions, Router, Routes, SchemaMap } from './types.js';
 
-/** Options of the type `any` need an overload of their own. The one for `schemas` would take them, and leave the routes untyped. */
-type OnlyAny<Options> = 0 extends 1 & Options ? Options : never;
-
-/**
- * The parameters of an overload that no call matches. It serves `const mine: typeof route = (routes, options) => route(routes, options)`.
- * TypeScript types those parameters only if all overloads have the same type parameters, hence the unused ones. Each then gets the
- * union of its types in all overloads, which no overload would accept unless it is `any`.
- */
-// oxlint-disable-next-line typescript/no-explicit-any -- see above
-type WrapperArguments = [routes: any, options: any, unused: never];
-
 /**
  * A handler that calls the route of each event's type, with the payload validated by that route's schema. An invalid payload
  * fails permanently with `EVENT_PAYLOAD`. In a pipeline with `batch`, the events of a batch are routed one after the other.
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
-export function route<Schemas, Options = never>(routes: Routes<Schemas>, options: OnlyAny<Options>): Router;
-export function route<_Schemas, _Options = never>(...args: WrapperArguments): Router;
-export function route<Schemas, _Options = never>(
-  routes: CompleteRoutes<NoInfer<Schemas>>,
-  options: SchemaMap<Schemas>,
-): Router;
-export function route<Schemas, _Options = never>(
+export function route<Schemas>(routes: CompleteRoutes<NoInfer<Schemas>>, options: SchemaMap<Schemas>): Router;
+export function route<Schemas>(
   routes: Routes<Schemas>,
   options: RouteOptions & { readonly schemas?: undefined },
 ): Router;
@@ -65,16 +48,11 @@ export function route(routes: unknown, options: RouteOptions): Router {
  *
  * @throws PipelineError `PIPELINE_CONFIG`
  */
-export function routeEffect<Schemas, Tx, Options = never>(
-  routes: Routes<Schemas, [tx: Tx]>,
-  options: OnlyAny<Options>,
-): Router<[tx: Tx]>;
-export function routeEffect<_Schemas, Tx, _Options = never>(...args: WrapperArguments): Router<[tx: Tx]>;
-export function routeEffect<Schemas, Tx, _Options = never>(
+export function routeEffect<Schemas, Tx>(
   routes: CompleteRoutes<NoInfer<Schemas>, [tx: Tx]>,
   options: SchemaMap<Schemas, [tx: Tx]>,
 ): Router<[tx: Tx]>;
-export function routeEffect<Schemas, Tx, _Options = never>(
+export function routeEffect<Schemas, Tx>(
   routes: Routes<Schemas, [tx: Tx]>,
   options: RouteOptions<[tx: Tx]> & { readonly schemas?: undefined },
 ): Router<[tx: Tx]>;

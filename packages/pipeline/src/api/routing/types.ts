@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import type { HandlerContext, OutboxEvent, UntypedTransaction } from '@strandline/core';
+import type { HandlerContext, OutboxEvent } from '@strandline/core';
 
 /** An event whose type is known and whose payload is the output of that type's schema. */
 export interface TypedEvent<Payload = unknown, Type extends string = string> extends OutboxEvent {
@@ -14,32 +14,21 @@ type RouteHandler<Before extends readonly unknown[], Event> = (
   ...args: [...Before, event: Event, ctx: HandlerContext]
 ) => unknown;
 
-/**
- * If the inbox's client has the type `any`, a route may declare any type for `tx`. A second signature would leave the parameters of
- * the other routes without types, and `Function` has none.
- */
-// oxlint-disable-next-line typescript/no-unsafe-function-type -- see above
-type UntypedHandler<Tx> = Tx extends UntypedTransaction ? (0 extends 1 & Tx ? never : Function) : never;
-
 /** For each event type, a Standard Schema of its payload and a handler; or only a handler, which gets the payload unchecked. */
 export type Routes<Schemas, Before extends readonly unknown[] = []> = {
   readonly [Type in keyof Schemas]:
     | {
         readonly schema: Schemas[Type] & StandardSchemaV1;
-        readonly handle:
-          | RouteHandler<Before, TypedEvent<PayloadOf<Schemas[Type]>, Type & string>>
-          | UntypedHandler<Before[number]>;
+        readonly handle: RouteHandler<Before, TypedEvent<PayloadOf<Schemas[Type]>, Type & string>>;
       }
-    | RouteHandler<Before, TypedEvent<unknown, Type & string>>
-    | UntypedHandler<Before[number]>;
+    | RouteHandler<Before, TypedEvent<unknown, Type & string>>;
 };
 
 /** For every type of a map of schemas, a handler or `'ignore'`. */
 export type CompleteRoutes<Schemas, Before extends readonly unknown[] = []> = {
   readonly [Type in keyof Schemas]-?:
     | 'ignore'
-    | RouteHandler<Before, TypedEvent<PayloadOf<Schemas[Type]>, Type & string>>
-    | UntypedHandler<Before[number]>;
+    | RouteHandler<Before, TypedEvent<PayloadOf<Schemas[Type]>, Type & string>>;
 };
 
 export interface SchemaMap<Schemas, Before extends readonly unknown[] = []> extends RouteOptions<Before> {

@@ -128,15 +128,12 @@ function recordsOf(
   const position = recordedPosition(event.position);
   if (isLogPosition(position) || repairOf(position) !== null)
     return (recorded?.entries ?? []).filter(
-      (entry) =>
-        entry.position === position &&
-        entry.transaction !== undefined &&
-        isSameTime(entry.transaction, event.transaction),
+      (entry) => entry.position === position && isSameTime(entry.transaction, event.transaction),
     );
   const latest = recorded?.entries?.toSorted((a, b) => a.span - b.span).at(-1) ?? {
     checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
   };
-  const { checksum = UNDELIVERABLE_CHECKSUM } = latest;
+  const { checksum } = latest;
   // If the comparison is inconclusive, the row counts as the recorded one, corrected since.
   return matchRow({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
 }

@@ -19,7 +19,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { listsOf } from '../../history/notes.js';
-import { LEFT, rebuiltDigestsOf, RebuiltEvents } from '../../history/rebuilt-events.js';
+import { LEFT, rebuiltDigestOf, RebuiltEvents } from '../../history/rebuilt-events.js';
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from '../holds/live-hold.js';
 import { readOptionsOf, type EventSelection } from '../reading/log-slice.js';
@@ -263,7 +263,7 @@ export class Handover {
 
   #mark(event: OutboxEvent): void {
     const { key, transaction } = event;
-    for (const mark of rebuiltDigestsOf(event)) this.#addMark(key, mark);
+    this.#addMark(key, rebuiltDigestOf(event));
     const time = recordedTimeOf(transaction);
     if (time > this.#committedBy) this.#committedBy = time;
   }

@@ -20,7 +20,7 @@ export class SnapshotInserts {
   /** @param read an event with the id and key of `event` */
   isInsertOf(read: Read, event: OutboxEvent): boolean {
     if (!isSnapshotRow(read) || !isLogPosition(event.position)) return false;
-    const lead = Date.parse(read.transaction?.commitTime ?? '') - Date.parse(event.transaction.commitTime);
+    const lead = Date.parse(read.transaction.commitTime) - Date.parse(event.transaction.commitTime);
     if (!(lead >= 0)) return false;
     if (!this.#firstInserts.has(event.id)) this.#firstInserts.set(event.id, event.position);
     return lead >= SECOND || this.#firstInserts.get(event.id) === event.position;

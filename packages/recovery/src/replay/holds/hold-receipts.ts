@@ -20,7 +20,7 @@ const GROUP = 'g';
 const receiptSchema = z.object({ hold: z.string(), busy: z.array(z.string()) });
 const reportSchema = z.object({
   replayHolds: z.array(receiptSchema),
-  replayHoldsSaved: z.boolean().optional(),
+  replayHoldsSaved: z.boolean(),
 });
 
 /**
@@ -32,7 +32,6 @@ type Receipt = z.infer<typeof receiptSchema>;
 /**
  * The fields that an owner adds to its instance report while it obeys replay holds. `replayHoldsSaved` says that every
  * event that it has handled of the held keys, apart from the busy keys, is saved in the offset and the dead letters.
- * Version 0.4.0 does not report that field.
  */
 export type HoldReport = z.infer<typeof reportSchema>;
 
@@ -74,13 +73,8 @@ export function receiptsFor(
   report: HoldReport | undefined,
 ): { readonly own: readonly Receipt[]; readonly isComplete: boolean } {
   const receipts = new Map(report?.replayHolds.map((receipt) => [receipt.hold, receipt]));
-  // Up to version 0.4.0, an owner confirms a group key by key, and a replay that edits a note drops its group.
-  const hasDigests = [...receipts.keys()].some((hold) => !hold.startsWith(GROUP));
   const found = new Set<Receipt | undefined>();
-  for (const entry of entries) {
-    const ofKey = hasDigests ? receipts.get(hashedKey(entry.key, entry.at)) : undefined;
-    found.add(ofKey ?? receipts.get(noteOf(entry)?.group ?? ''));
-  }
+  for (const entry of entries) found.add(receipts.get(receiptOf(entry)));
   return { own: [...found].filter((receipt) => receipt !== undefined), isComplete: !found.has(undefined) };
 }
 

@@ -8,7 +8,7 @@ import {
   type Logger,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { PipelineError, readInstanceDetails, type InstanceDetails } from '@strandline/delivery';
+import { PipelineError, readInstanceDetails } from '@strandline/delivery';
 import { busyDigest, holdReportIn, holdReportOf, receiptsFor, type HoldReport } from './hold-receipts.js';
 import type { ReplayHost } from './hold-store.js';
 
@@ -30,31 +30,6 @@ const SILENT: Process = {};
 const WAIT_OR_STOP = 'Wait for it to reach its stores again, or stop it.';
 const SILENT_OWNER = "A process holds the pipeline's lock in the source, but does not report as its owner";
 
-type Counters = Pick<
-  InstanceDetails,
-  'settled' | 'unsaved' | 'releasing' | 'overflowing' | 'lettersAvailable'
->;
-
-interface Seen {
-  readonly first: Counters;
-  readonly last: InstanceDetails;
-  readonly reports: number;
-}
-
-/**
- * Whether an owner of version 0.4.0 has saved every event that it had handled at its first report.
- *
- * That version does not report this directly, so it is derived from the counts of settled and unsaved events. Such an
- * owner marks the handled dead letters of a held key at once, and reports only whether that has failed.
- *
- * @param reports how many reports the owner has made, including these two
- */
-export function hasSavedSince(first: Counters, last: Counters, reports: number): boolean {
-  const areLettersMarked =
-    first.releasing + first.overflowing === 0 || (reports >= REPORTS && last.lettersAvailable);
-  return last.settled - last.unsaved >= first.settled && areLettersMarked;
-}
-
 /**
  * Waits until the live handlers have stopped for the keys of a replay's hold, by polling the reports of all the
  * pipeline's processes.
@@ -73,8 +48,8 @@ export class LiveHandlers {
   readonly #log: Logger;
   /** By key digest. Once the hold is confirmed, this only shrinks. */
   #busy = new Map<string, Process>();
-  /** By process and state: the first report in that state, and the times of all. */
-  readonly #seen = new Map<string, { readonly first: Counters; readonly times: Set<string> }>();
+  /** By process: the times of the reports in which it was not the owner. */
+  readonly #idleAt = new Map<string, Set<string>>();
   #unconfirmed: Process | undefined;
   #unsaved: Process | undefined;
   /**
@@ -183,24 +158,20 @@ export class LiveHandlers {
   /** @param report absent for this process */
   #note(one: Process, holds: HoldReport | undefined, report?: InstanceReport): void {
     const { own, isComplete } = receiptsFor(this.#entries.values(), holds);
-    const busy = own.flatMap((receipt) => receipt.busy);
-    const seen = report && this.#see(report, own.length === 0 ? null : busy.length);
-    const isIdle = seen?.last.source === null && seen.reports >= REPORTS;
+    const isIdle = report !== undefined && this.#isIdle(report);
     if (!isComplete && !isIdle) this.#unconfirmed = one;
-    for (const digest of busy) this.#busy.set(digest, one);
-    const isSaved = holds?.replayHoldsSaved ?? (seen && hasSavedSince(seen.first, seen.last, seen.reports));
-    if (own.length > 0 && holds?.replayHoldsSaved === true) this.hasCheckpoint = true;
-    if (own.length > 0 && isSaved !== true) this.#unsaved = one;
+    for (const digest of own.flatMap((receipt) => receipt.busy)) this.#busy.set(digest, one);
+    if (own.length === 0) return;
+    if (holds?.replayHoldsSaved === true) this.hasCheckpoint = true;
+    else this.#unsaved = one;
   }
 
-  /** @param busy how many of its keys are busy; null before it has confirmed the hold */
-  #see({ id, epoch, reportedAt, details }: InstanceReport, busy: number | null): Seen | undefined {
-    const last = readInstanceDetails(details);
-    if (last === null) return undefined;
-    const state = JSON.stringify(last.source === null ? [id] : [id, epoch, busy]);
-    const { first, times } = this.#seen.get(state) ?? { first: last, times: new Set<string>() };
-    this.#seen.set(state, { first, times: times.size < REPORTS ? times.add(reportedAt) : times });
-    return { first, last, reports: times.size };
+  /** Counts the report, and says whether it is the latest of `REPORTS` that show the process not to be the owner. */
+  #isIdle({ id, reportedAt, details }: InstanceReport): boolean {
+    if (readInstanceDetails(details)?.source !== null) return false;
+    const times = this.#idleAt.get(id) ?? new Set<string>();
+    this.#idleAt.set(id, times.size < REPORTS ? times.add(reportedAt) : times);
+    return times.size >= REPORTS;
   }
 }
 
@@ -210,7 +181,7 @@ function busyError({ host, pid }: Process): Error {
       ? [SILENT_OWNER, WAIT_OR_STOP]
       : [
           `Process ${String(pid)} on ${host} has not stopped handling live events of the replayed keys`,
-          advise`Wait for its slow handlers to end (${strandline('status')} lists them). If it runs an older release, upgrade or stop it.`,
+          advise`Wait for its slow handlers to end (${strandline('status')} lists them).`,
         ];
   return new PipelineError('REPLAY_BUSY', `${problem}, so nothing was replayed.`, remedy, {
     transient: true,

@@ -154,8 +154,7 @@ export class RouteReader implements LogReader {
   }
 
   /**
-   * Throws if entries of the leg have expired in spite of the pin. The pin lapses if the store is unreachable for long,
-   * and an owner of an earlier release may overlook a new pin.
+   * Throws if entries of the leg have expired in spite of the pin. The pin lapses if the store is unreachable for long.
    */
   async #checkNotExpired(leg: Leg, { span, isTable }: Step): Promise<void> {
     const { request, compare } = this.#options.timeline;

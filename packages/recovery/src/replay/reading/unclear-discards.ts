@@ -58,7 +58,7 @@ export function hasPredecessor(
   if (expired.checksum !== null && matchByKey(expired, key) !== 'other')
     return !mayHaveExpired && (isInsert || matchByContent(expired, event) !== 'same');
   const [first] = entriesFitting(key, recorded);
-  if (first?.transaction === undefined || first === event) return false;
+  if (first === undefined || first === event) return false;
   // A snapshot or a repair can read the same row again, without its original transaction, so only the content can be
   // compared.
   const byContent = matchByContent(first, event);
@@ -66,7 +66,7 @@ export function hasPredecessor(
   // The commit time alone is not enough, because a binlog gives it in whole seconds.
   return (
     byContent === 'other' ||
-    first.transaction.id !== event.transaction?.id ||
+    first.transaction.id !== event.transaction.id ||
     !isSameTime(first.transaction, event.transaction)
   );
 }

@@ -29,7 +29,7 @@ export interface ReplayRange {
   readonly server?: string | undefined;
 }
 
-/** The further fields of a replay's identity in the offset store. Older releases refuse a range with unknown members. */
+/** The further fields of a replay's identity in the offset store. The range itself allows no further members. */
 const FIELD = 'replay';
 const OMISSIONS_FIELD = 'replayOmissions';
 const SERVER_FIELD = 'replayServer';

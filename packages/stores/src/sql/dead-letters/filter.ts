@@ -1,9 +1,6 @@
-import { requireDuration, type Duration, type DeadLetterFilter } from '@strandline/core';
+import type { DeadLetterFilter } from '@strandline/core';
 import type { Dialect, Value } from '../database/dialect.js';
 import { hashOf, toStored } from '../database/text.js';
-
-/** A `DeadLetterFilter` whose `olderThan` may have a unit. */
-export type DurationFilter = Omit<DeadLetterFilter, 'olderThan'> & { readonly olderThan?: Duration };
 
 export interface Conditions {
   readonly sql: string;
@@ -13,7 +10,7 @@ export interface Conditions {
 /** Builds conditions on the table aliased as `l`. Each begins with `and`. */
 export function conditionsOf(
   pipeline: string,
-  { key, type, error, olderThan, state }: DurationFilter,
+  { key, type, error, olderThan, state }: DeadLetterFilter,
   dialect: Dialect,
 ): Conditions {
   const parts: string[] = [];
@@ -29,8 +26,7 @@ export function conditionsOf(
     const part = toStored(error);
     add(`(${columns.map((column) => `position(? in ${column}) > 0`).join(' or ')})`, part, part, part);
   }
-  if (olderThan !== undefined)
-    add('l.parked_at <= ?', new Date(Date.now() - requireDuration(olderThan, 'olderThan')).toISOString());
+  if (olderThan !== undefined) add('l.parked_at <= ?', new Date(Date.now() - olderThan).toISOString());
   if (state !== undefined) add('l.state = ?', state);
   return { sql: parts.join(''), values };
 }

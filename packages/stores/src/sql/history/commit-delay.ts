@@ -2,10 +2,10 @@ import type { HistoryEntry } from '@strandline/core';
 import { microsOf, timeOf } from './commit-time.js';
 
 /*
- * A chunk's bytes have each entry's `recordedTimeOf`, because releases up to 0.6.0 read and compare that time. The seconds from there to
- * the commit are in the row's `key_hash`, which those releases set to 0 and never read. Entries with another delay begin a new chunk.
+ * A chunk's bytes have each entry's `recordedTimeOf`. The seconds from there to the commit are in the row's `key_hash`.
+ * Entries with another delay begin a new chunk.
  *
- *     0            written by such a release
+ *     0            unknown: a release up to 0.6.0 wrote the chunk
  *     1            no delay, as for most entries of a binlog and all of other logs
  *     2, 3, …      committed 1, 2, … seconds later
  *     -1, -2, …    committed 1, 2, … seconds earlier, after SET TIMESTAMP

@@ -9,7 +9,7 @@ import type { Scope } from './scope.js';
 
 /*
  * An erased id has one row, like a discarded one, in which each of its marks takes seven numbers. The marks that belong to no pipeline
- * are stored under the pipeline 0, which no owner has, with their name before the id. Earlier releases read neither.
+ * are stored under the pipeline 0, which no owner has, with their name before the id.
  */
 
 const FLAG = { hasRow: 1, hasKey: 2, hasChecksum: 4 } as const;

@@ -21,7 +21,7 @@ export type MarkScope = Pick<Scope, 'session' | 'namespace' | 'ids' | 'pipeline'
 
 export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
-/** The values of the column `pending`. Version 0.2.0 reads only the first two. A page and its stamps have many ids: see `RememberedIds`. */
+/** The values of the column `pending`. A page and its stamps have many ids: see `RememberedIds`. */
 export const KINDS = {
   remembered: 0,
   pending: 1,

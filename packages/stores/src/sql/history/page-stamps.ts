@@ -3,9 +3,8 @@ import type { RememberedId } from '@strandline/core';
 import { ByteReader, ByteWriter } from './bytes.js';
 
 /*
- * The key stamps of a page of remembered ids. They have a row of their own, with the page's bound, because 0.4.0 and 0.5.0 must still
- * read the page. Those releases rewrite a page without its stamps, which would then belong to other ids. So the row begins with the
- * checksum of its page, and is ignored beside any other.
+ * The key stamps of a page of remembered ids. They have a row of their own, with the page's bound. The row begins with the checksum of
+ * its page, and is ignored beside any other: 0.4.0 and 0.5.0 may have rewritten the page, so that the stamps belong to other ids.
  *
  * For each id of the page there follows 0 if it has no stamp. Otherwise there follow the difference from the commit time before it,
  * which is odd for a later time and even for an earlier one, and the checksum of the key.

@@ -11,7 +11,7 @@ export const OWNERS = 'history_owners';
 
 /**
  * The versions of a pipeline's history, which differ in their rows. The tables stay as they are, because the MySQL user of an earlier
- * `init` can neither alter them nor create others. Releases up to 0.3.0 know only version 1, and refuse the others.
+ * `init` can neither alter them nor create others.
  */
 export const VERSIONS = { packedIds: 2, converting: 3, converted: 4 } as const;
 
@@ -71,11 +71,9 @@ async function conversion(access: GroupAccess): Promise<string | undefined> {
     versions.length === 1
       ? 'The history'
       : `The history of ${String(old.length)} of ${String(versions.length)} pipelines`;
-  const lockedOut =
-    old.length === versions.length && Math.max(...old) < VERSIONS.converting ? 'then' : 'already';
   return (
     `${whose} is stored in version ${String(Math.min(...old))}. The next start converts it to version ${String(VERSIONS.converted)} while it delivers. ` +
-    `That cannot be undone: releases up to 0.3.0 ${lockedOut} refuse this SQL store, for all its pipelines. To keep a way back, back it up first.`
+    'That cannot be undone. To keep a way back, back up the SQL store first.'
   );
 }
 

@@ -248,7 +248,7 @@ export class SqlHistory implements HistoryStore {
 
   async accept(pipeline: string, rows: readonly IdChecksum[]): Promise<void> {
     const checksums = new Map(rows.map(({ id, checksum }) => [id, [checksum]]));
-    // Not fenced, because a proof holds under any owner. Earlier releases ignore these rows, so the version stays.
+    // Not fenced, because a proof holds under any owner.
     await this.#reader.run(async (session) => {
       const scope = await Scope.of(session, this.#reader.namespace, pipeline, true);
       if (scope === null) return;
@@ -290,7 +290,7 @@ export class SqlHistory implements HistoryStore {
       );
     }
     if (scope.epoch > epoch) return 'fenced';
-    // An earlier release would misread what this one writes. It refuses this version.
+    // From here on the history has rows of the current format, which its version must say.
     if (scope.version < VERSIONS.converting) await setVersion(scope, VERSIONS.converting);
     return scope;
   }

@@ -21,7 +21,7 @@ const ON_CONFLICT = {
 
 const OF_INSTANCE = 'pipeline_hash = ? and instance_hash = ?';
 
-/** A report with a lease counts only while its process has a heartbeat. Earlier releases count it until it expires. */
+/** A report with a lease counts only while its process has a heartbeat. */
 interface StoredReport extends InstanceReport {
   readonly lease?: { readonly server: string; readonly writtenAt: number; readonly ttl: number };
 }

@@ -11,7 +11,7 @@ async function main() {
   const db = createClient(pool);
   const pipeline = definePipeline({
     name: env('PIPELINE'),
-    defaults: '0.6',
+    defaults: '0.7',
     source: postgres({ url, outbox: { preset: 'strandline' } }),
     offsets: fileOffsets({ directory: 'offsets' }),
     retry: { initialDelay: 1 },

@@ -2,7 +2,7 @@ import { definePipeline, env, fileOffsets, mysql } from 'strandline';
 
 export default definePipeline({
   name: 'orders',
-  defaults: '0.6',
+  defaults: '0.7',
   source: mysql({
     url: env('STRANDLINE_DATABASE_URL'),
     outbox: { table: 'outbox', id: 'id', key: 'order_id', type: 'type' },

@@ -21,7 +21,7 @@ const schemas = { Paid: z.object({ cents: z.number() }), Refunded: z.object({}) 
 const add = 'insert into totals values ($1, $2) on conflict (id) do update set cents = totals.cents + $2';
 const pipeline = definePipeline({
   name: env('PIPELINE'),
-  defaults: '0.6',
+  defaults: '0.7',
   source: postgres({ url, outbox: { preset: 'strandline' } }),
   offsets: fileOffsets({ directory: 'offsets' }),
   handle: inbox(
