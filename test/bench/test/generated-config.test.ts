@@ -1,10 +1,9 @@
 import { runInNewContext } from 'node:vm';
-import { deadLetters, memoryOffsets, mysql, postgres, type PipelineOptions } from 'strandline';
+import { memoryOffsets, mysql, postgres, type PipelineOptions } from 'strandline';
 import { expect, test } from 'vitest';
 import { configText } from '../../../packages/cli/src/init/config-text.js';
 import { chooseOnGap } from '../../../packages/cli/src/init/guess/on-gap.js';
-import { withDefaults } from '../../../packages/delivery/src/config/defaults.js';
-import { GENERATED, generatedStore } from '../src/readers/generated-config.js';
+import { GENERATED } from '../src/readers/generated-config.js';
 
 const CHOICE: Parameters<typeof chooseOnGap>[0] = {
   name: 'shop',
@@ -35,11 +34,8 @@ test.each(['postgres', 'mysql'] as const)(
       postgres,
       mysql,
     }) as PipelineOptions;
-    const { deadLetters: store, ...config } = withDefaults(options);
-    const { name, defaults, source, offsets } = options;
+    const { name, source, offsets } = options;
     const handle: unknown = expect.any(Function);
-    expect(config).toEqual({ name, defaults, source, offsets, handle, ...GENERATED });
-    const benchmarked = generatedStore(url);
-    expect(store).toMatchObject({ name: deadLetters(benchmarked).name, schema: benchmarked.schema });
+    expect({ ...options }).toEqual({ name, source, offsets, handle, ...GENERATED });
   },
 );

@@ -22,7 +22,7 @@ const PARTS = {
     run: ormInboxPart,
   },
   generated: {
-    about: 'exactly-once batches with the generated config, and without dead letters and history',
+    about: 'exactly-once batches with the generated config, and its first start',
     commits: 'durable',
     rounds: 3,
     run: generatedPart,

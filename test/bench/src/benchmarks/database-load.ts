@@ -5,7 +5,7 @@ import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
 import { LIMITS } from '../goals.js';
 import { check } from '../readers/check.js';
-import { generatedOptions } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET } from '../readers/pipeline-parts.js';
 import { ReadingRecord } from '../readers/reading-record.js';
 import type { ReaderSettings } from '../readers/reading.js';
@@ -122,7 +122,7 @@ function pipelineFor({ offsets }: Stage, settings: ReaderSettings, record: Readi
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(offsets),
-    ...generatedOptions(settings.pipelineUrl),
+    ...GENERATED,
     log: QUIET,
     handle({ key, payloadText }) {
       record.see(Number(key), ordinalOf(payloadText ?? ''));

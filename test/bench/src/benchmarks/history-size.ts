@@ -5,7 +5,7 @@ import { keyNumbersOf } from '../databases/key-numbers.js';
 import { ordinalOf } from '../databases/payload.js';
 import { LIMITS } from '../goals.js';
 import { check, FaultError } from '../readers/check.js';
-import { generatedOptions } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET } from '../readers/pipeline-parts.js';
 import { ReadingRecord } from '../readers/reading-record.js';
 import { EVENTS_PER_KEY } from '../real-work/lane.js';
@@ -44,7 +44,7 @@ async function measure(stage: Stage, type: 'integer' | 'UUID'): Promise<Figure[]
         name: reader,
         source: DRIVERS[settings.database].source(settings),
         offsets: offsetsFor(stage.offsets),
-        ...generatedOptions(backlog.pipelineUrl),
+        ...GENERATED,
         log: QUIET,
         handle({ key, payloadText }) {
           record.see(keyNumbers.get(key) ?? NaN, ordinalOf(payloadText ?? ''));

@@ -81,7 +81,6 @@ async function publish(
 ): Promise<Reading> {
   const lane = {
     kind: 'broker',
-    config: 'generated',
     factory: factory as BrokerLane['factory'],
     options: destination.options(),
   } as const;

@@ -170,6 +170,7 @@ function ours(
     async publish(settings, topic) {
       await using tables = connectEffects(settings.url);
       await tables.reset();
+      // Only the earlier releases read `config`.
       const lane = { kind: 'relay', config: 'generated', brokers, topic } as const;
       const reading = await startJob('realWork', { ...settings, offsets, lane }, { script }).result;
       cpu.push((reading.cpu * 1_000) / reading.seen);

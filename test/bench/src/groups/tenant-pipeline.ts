@@ -3,7 +3,7 @@ import { definePipeline, type PipelineOptions } from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
 import { FaultError } from '../readers/check.js';
-import { generatedOptions } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET, type OffsetsSettings } from '../readers/pipeline-parts.js';
 import { now, type Reading, type ReaderSettings } from '../readers/reading.js';
 import { ReadingRecord } from '../readers/reading-record.js';
@@ -40,7 +40,7 @@ export async function readTenants(settings: TenantSettings, ready: () => void): 
     name: settings.reader,
     source: driver.source({ ...settings, hasHeaders: true }),
     offsets: offsetsFor(settings.offsets),
-    ...generatedOptions(settings.pipelineUrl),
+    ...GENERATED,
     ...settings.limits,
     ...(settings.hasGroups ? { groups: { by: { header: 'tenant' } } } : {}),
     log: QUIET,

@@ -5,7 +5,6 @@ import { readerOf, written, type Stage } from '../benchmarks/stage.js';
 import { connectAdmin } from '../databases/admin-session.js';
 import { LIMITS } from '../goals.js';
 import { FaultError } from '../readers/check.js';
-import { GENERATED } from '../readers/generated-config.js';
 import { EVENTS_PER_KEY } from '../real-work/lane.js';
 import type { Figure } from '../report/figure.js';
 import { grouped } from '../report/format.js';
@@ -13,7 +12,7 @@ import { median } from '../report/statistics.js';
 import { defineRecorder } from './define.js';
 import { SyntheticLog, type IdType } from './synthetic-log.js';
 import { timed } from './timed.js';
-import { withHistory } from './with-history.js';
+import { HISTORY, withHistory } from './with-history.js';
 
 /** Of `--rows`. */
 const SHARE = 50;
@@ -79,7 +78,7 @@ async function fill(
   vacuum: () => Promise<void>,
 ): Promise<void> {
   const fence = { pipeline, epoch: ((await history.state(pipeline))?.epoch ?? 0) + 1 };
-  const state = await history.claim(fence, GENERATED.history);
+  const state = await history.claim(fence, HISTORY);
   if (state === 'fenced') throw new FaultError(`${pipeline}: the history has another owner.`);
   const { id = 0, identity = {}, through: start = '' } = state.spans.at(-1) ?? {};
   let span = { id: id + 1, identity, after: start, through: start, since: null, obsolete: false };

@@ -4,7 +4,7 @@ import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
 import { followOutbox } from '../peers/queues/graphile-worker.js';
 import { SkipLockedWorker } from '../peers/skip-locked.js';
-import { generatedOptions } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET, type OffsetsSettings } from '../readers/pipeline-parts.js';
 import type { ReaderSettings } from '../readers/reading.js';
 import type { Entry } from './lanes.js';
@@ -65,7 +65,7 @@ async function startPipeline(
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
-    ...generatedOptions(settings.pipelineUrl),
+    ...GENERATED,
     log: QUIET,
     handle: inbox(
       orm.client as InboxAdapter<unknown>,

@@ -1,7 +1,7 @@
 import { definePipeline, type Pipeline, type PipelineOptions } from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
-import { generatedOptions } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET, type OffsetsSettings } from '../readers/pipeline-parts.js';
 import type { ReaderSettings } from '../readers/reading.js';
 
@@ -19,7 +19,7 @@ export function defineProjection(
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
-    ...generatedOptions(settings.pipelineUrl),
+    ...GENERATED,
     ...hooks,
     log: QUIET,
     handle({ key, payloadText }) {

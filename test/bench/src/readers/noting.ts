@@ -1,7 +1,7 @@
 import { definePipeline } from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
-import { generatedOptions } from './generated-config.js';
+import { GENERATED } from './generated-config.js';
 import { HandledFile } from './handled-file.js';
 import { offsetsFor, QUIET, type OffsetsSettings } from './pipeline-parts.js';
 import type { ReaderSettings } from './reading.js';
@@ -19,7 +19,7 @@ export async function readNoting(settings: NotingSettings, ready: () => void): P
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
-    ...generatedOptions(settings.pipelineUrl),
+    ...GENERATED,
     log: QUIET,
     handle(event) {
       file.note(Number(event.key), ordinalOf(event.payloadText ?? ''));

@@ -1,19 +1,12 @@
 import type { OffsetsSettings } from '../readers/pipeline-parts.js';
 import type { ReaderSettings } from '../readers/reading.js';
 
-/**
- * - `generated`: the options that `init` writes.
- * - `no store`: those without the dead letters, the history and the options that need them.
- */
-export type Config = 'generated' | 'no store';
-
 /** The handler of a whole pipeline. */
-export type PipelineLane = { readonly config: Config } & (
+export type PipelineLane =
   | { readonly kind: 'inbox' | 'batchInbox' }
   | { readonly kind: 'webhook' | 'webhookBatch'; readonly receiver: string }
   | { readonly kind: 'relay'; readonly brokers: readonly string[]; readonly topic: string }
-  | BrokerLane
-);
+  | BrokerLane;
 
 /** A relay to SQS, RabbitMQ, NATS or Pub/Sub. */
 export interface BrokerLane {

@@ -18,7 +18,7 @@ const MEMORY_SHARE = 2.5;
 /** MB. */
 const HEAP_LIMIT = 128;
 
-const GENERATED_BATCHES = { kind: 'batchInbox', config: 'generated' } as const;
+const GENERATED_BATCHES = { kind: 'batchInbox' } as const;
 
 /** The steady rates of four handlers. On Postgres, job queues do the same work. */
 export async function headlinePart(stage: Stage): Promise<Figure[]> {
@@ -51,7 +51,7 @@ export async function headlinePart(stage: Stage): Promise<Figure[]> {
     return figures;
   };
   const posted = (share: number, kind: 'webhook' | 'webhookBatch'): Promise<Figure[]> =>
-    versus(share, { kind, config: 'generated', receiver: receiver.url }, [
+    versus(share, { kind, receiver: receiver.url }, [
       { kind: 'queue', queue: 'graphile-worker', work: kind, receiver: receiver.url },
     ]);
   return [
@@ -59,32 +59,27 @@ export async function headlinePart(stage: Stage): Promise<Figure[]> {
       { kind: 'queue', queue: 'graphile-worker', work: 'batchInbox' },
       { kind: 'queue', queue: 'pg-boss', work: 'batchInbox' },
     ])),
-    ...(await versus(HEADLINE_INBOX_SHARE, { kind: 'inbox', config: 'generated' }, [])),
+    ...(await versus(HEADLINE_INBOX_SHARE, { kind: 'inbox' }, [])),
     ...(await posted(HEADLINE_SHARE, 'webhookBatch')),
     ...(await posted(HEADLINE_WEBHOOK_SHARE, 'webhook')),
   ];
 }
 
 export async function generatedPart(stage: Stage): Promise<Figure[]> {
-  const lanes = { bare: { kind: 'batchInbox', config: 'no store' }, generated: GENERATED_BATCHES } as const;
-  const { bare, generated } = await compare(stage, {
+  const { generated } = await compare(stage, {
     name: 'generated',
     rows: Math.round(stage.rows * GENERATED_SHARE),
     perTransaction: 1,
-    lanes,
-  });
-  const stop = (readings: typeof bare): Figure => ({
-    name: '  the stop, which is included',
-    unit: 'ms',
-    rounds: readings.map(({ stopping }) => stopping ?? NaN),
-    isDetail: true,
+    lanes: { generated: GENERATED_BATCHES },
   });
   return [
-    ...rate('without dead letters and history', bare),
-    stop(bare),
     ...rate('the generated config', generated),
-    stop(generated),
-    ratio('of the rate without', generated, bare),
+    {
+      name: '  the stop, which is included',
+      unit: 'ms',
+      rounds: generated.map(({ stopping }) => stopping ?? NaN),
+      isDetail: true,
+    },
     {
       name: '  its first start, which is not included',
       unit: 'ms',

@@ -13,12 +13,12 @@ import {
 } from 'strandline';
 import { DRIVERS } from '../databases/drivers.js';
 import { ordinalOf } from '../databases/payload.js';
-import { GENERATED, generatedOptions } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET } from '../readers/pipeline-parts.js';
 import { now, type Reading } from '../readers/reading.js';
 import type { ReadingRecord } from '../readers/reading-record.js';
 import type { EffectsDatabase, Handle } from './effects-database.js';
-import { WEBHOOK_KEY, type Config, type PipelineLane, type RealWorkSettings } from './lane.js';
+import { WEBHOOK_KEY, type PipelineLane, type RealWorkSettings } from './lane.js';
 
 const SECRET = `whsec_${WEBHOOK_KEY.toString('base64')}`;
 const ACROSS_KEYS = { across: 'keys' } as const;
@@ -51,21 +51,14 @@ export async function runPipeline(
 
 function commonOptions(
   settings: RealWorkSettings,
-  config: Config,
-): Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'log'> & ConfigOptions {
+): Pick<PipelineOptions, 'name' | 'source' | 'offsets' | 'log'> & typeof GENERATED {
   return {
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
     log: QUIET,
-    ...optionsOf(config, settings.pipelineUrl),
+    ...GENERATED,
   };
-}
-
-type ConfigOptions = Partial<ReturnType<typeof generatedOptions>>;
-
-function optionsOf(config: Config, url: string): ConfigOptions {
-  return config === 'generated' ? generatedOptions(url) : { handlerTimeout: GENERATED.handlerTimeout };
 }
 
 function pipelineFor(
@@ -74,7 +67,7 @@ function pipelineFor(
   effects: EffectsDatabase,
   record: ReadingRecord,
 ): Pipeline {
-  const common = commonOptions(settings, lane.config);
+  const common = commonOptions(settings);
   const see = (event: OutboxEvent): void => {
     record.see(Number(event.key), ordinalOf(event.payloadText ?? ''));
   };

@@ -8,7 +8,7 @@ import { createInitRole } from '../databases/init-role.js';
 import type { IdType } from '../databases/names.js';
 import { ordinalOf, PAYLOAD_END, PAYLOAD_START } from '../databases/payload.js';
 import { FaultError } from '../readers/check.js';
-import { GENERATED, generatedOptions, generatedStore } from '../readers/generated-config.js';
+import { GENERATED } from '../readers/generated-config.js';
 import { offsetsFor, QUIET } from '../readers/pipeline-parts.js';
 import { PRINT_USAGE, runCommand, type Used } from './command.js';
 
@@ -65,7 +65,7 @@ export class Shop implements AsyncDisposable {
       name: this.#name,
       source: (this.#isPostgres ? postgres : mysql)(this.#sourceOptions),
       offsets: offsetsFor(this.#stage.offsets),
-      ...generatedOptions(this.#url),
+      ...GENERATED,
       log,
       handle: ({ payloadText }) => {
         this.#handle(ordinalOf(payloadText ?? ''));
@@ -133,7 +133,7 @@ export class Shop implements AsyncDisposable {
 
   get #sourceOptions(): Parameters<typeof postgres>[0] & Parameters<typeof mysql>[0] {
     const outbox = { table: 'outbox', id: 'id', key: 'k', type: 'type', payload: 'payload' };
-    return { url: this.#url, outbox, ...(!this.#isPostgres && { firstStart: 'now' }) };
+    return { url: this.#url, outbox };
   }
 
   async #deliver(rows: number, finished: Promise<unknown>): Promise<void> {
@@ -155,7 +155,7 @@ export class Shop implements AsyncDisposable {
     await mkdir(path.join(checkout, '.cache'), { recursive: true });
     const directory = await mkdtemp(path.join(checkout, '.cache', 'bench-'));
     try {
-      await this.#writeConfig(directory, isUnproven);
+      await this.#writeConfig(directory, isUnproven, checkout);
       return await runCommand(checkout, directory, args, onLine);
     } finally {
       await rm(directory, { recursive: true });
@@ -163,23 +163,24 @@ export class Shop implements AsyncDisposable {
   }
 
   /** @param isUnproven makes the source answer as after a failover that the server does not vouch for */
-  #writeConfig(directory: string, isUnproven: boolean): Promise<void> {
+  #writeConfig(directory: string, isUnproven: boolean, checkout: string): Promise<void> {
     const { kind, ...offsets } = this.#stage.offsets;
     const source = this.#isPostgres ? 'postgres' : 'mysql';
+    // Without that option, 0.6.0 has no SQL store and looks for the offset under its plain name.
+    const options = checkout === CHECKOUT ? GENERATED : { ...GENERATED, defaults: '0.6' };
     const open = '(request) => source.open({ ...request, claim: (seed) => request.claim(seed) })';
     const recovery =
       'async (request) => ({ ...(await source.recovery(request)), isUnproven: async () => true })';
     return writeFile(
       path.join(directory, 'strandline.config.ts'),
-      `import { deadLetters, definePipeline, ${source}, ${kind}Offsets } from 'strandline';
+      `import { definePipeline, ${source}, ${kind}Offsets } from 'strandline';
       ${PRINT_USAGE}
       const source = ${source}(${JSON.stringify(this.#sourceOptions)});
       export default definePipeline({
         name: '${this.#name}',
         source: ${isUnproven ? `{ ...source, open: ${open}, recovery: ${recovery} }` : 'source'},
         offsets: ${kind}Offsets(${JSON.stringify(offsets)}),
-        deadLetters: deadLetters(${JSON.stringify(generatedStore(this.#url))}),
-        ...${JSON.stringify(GENERATED)},
+        ...${JSON.stringify(options)},
         handle: (event) => console.log(event.payloadText),
       });`,
     );
