@@ -32,27 +32,28 @@ export function hasPreset({ settings: { tables, columns, hasSeveral } }: Pipelin
   return !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
 }
 
-/** Null for a pipeline without an outbox table. */
+/** Null for a pipeline whose source is not a database. */
 export function configuredOf(pipeline: Pipeline): Configured | null {
   const internals = internalsOf(pipeline);
   const database = databaseOf(internals?.options.source);
-  const facts = factsOf(pipeline);
-  return internals && database && facts ? { ...internals, ...facts, pipeline, database } : null;
+  return internals && database
+    ? { ...internals, ...readFacts(internals, database), pipeline, database }
+    : null;
 }
 
-/** Null where `configuredOf` is. */
+/** Null where `configuredOf` is, and for a pipeline without an outbox table. */
 export function factsOf(pipeline: Pipeline): PipelineFacts | null {
-  const options = internalsOf(pipeline)?.options;
-  const database = databaseOf(options?.source);
-  if (options === undefined || database === undefined) return null;
-  const settings = database.settings();
-  if (settings.tables.length === 0) return null;
+  const one = configuredOf(pipeline);
+  return one === null || one.settings.tables.length === 0 ? null : readFacts(one, one.database);
+}
+
+function readFacts({ options }: PipelineInternals, database: SourceDatabase): PipelineFacts {
   const { name, startFrom, deadLetters, prune } = options;
   const { createdAt = 'created_at', keep } = prune ?? {};
   return {
     name,
     kind: database.kind,
-    settings,
+    settings: database.settings(),
     hasStartFrom: startFrom !== undefined,
     store: deadLetters === undefined ? null : { schema: schemaOf(deadLetters) },
     prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,
@@ -76,8 +77,8 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
     if (create || isScript) return [table];
     throw missingTable(text, survey);
   });
-  const [table] = matches;
-  if (table === undefined) throw missingTable(tables.join(', '), survey);
+  if (matches.length === 0 && tables.length > 0) throw missingTable(tables.join(', '), survey);
+  const [table = { schema: survey.schema, name: '' }] = matches;
   const names = new Set(matches.map(tableText));
   const patterns = tables.map((pattern) => tableText({ schema: survey.schema, pattern }));
   const facts = survey.tables.filter((one) => names.has(tableText(one)));
@@ -86,7 +87,7 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
   return {
     name: configured.name,
     table,
-    several: hasSeveral ? { patterns, matches } : undefined,
+    several: hasSeveral || tables.length === 0 ? { patterns, matches } : undefined,
     reads: specialReads(facts, columns),
     create,
     // A plan does not depend on it.

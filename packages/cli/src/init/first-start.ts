@@ -43,16 +43,21 @@ export async function noteFirstStart(
     url === undefined ? (options.source as Source) : database.at(url ?? asRole(admin, choice.role));
   const own = (databaseOf(source) ?? database).store('own');
   const isOpen = settings.start === null && options.startFrom === undefined;
+  const hasTable = settings.tables.length > 0;
   try {
     const reader = await openDatabase(login === null ? admin : parseTarget(login));
     const { wasReset = false, isNew = false, mayDraw } = request ?? {};
-    const found = { wasEmpty: await reader.isEmpty(tablesOf(choice)), wasReset: wasReset || isNew, isNew };
+    const found = {
+      wasEmpty: hasTable && (await reader.isEmpty(tablesOf(choice))),
+      wasReset: wasReset || isNew,
+      isNew,
+    };
     const record = await recordSetup(options.deadLetters ?? own, name, database, found, {
       source,
       signal: new AbortController().signal,
       log: createLog('silent'),
       isBinding: isOpen,
-      mayDraw: isOpen ? mayDraw : undefined,
+      mayDraw: isOpen && hasTable ? mayDraw : undefined,
     });
     return record === null || !isOpen
       ? nothing
@@ -67,10 +72,12 @@ export async function noteFirstStart(
 }
 
 function startText(
-  { name, kind }: Configured,
+  { name, kind, settings }: Configured,
   { existing, isKept, unseen }: RecordedSetup,
   isInit: boolean,
 ): string {
+  if (settings.tables.length === 0)
+    return `The pipeline ${name} has no outbox table, so its first start skips the messages that are written until then.`;
   const option = kind === 'postgres' ? 'start' : 'firstStart';
   if (unseen.length > 0)
     return `An earlier set-up of ${name} was made for other tables than ${unseen.join(', ')}, so its first start will stop.`;

@@ -84,7 +84,7 @@ export class Setup {
     if (first === undefined || given.some((pipeline) => internalsOf(pipeline) === undefined))
       throw new SetupError(
         'SETUP_CHOICE',
-        'setup needs pipelines from definePipeline that read an outbox table of Postgres, MySQL or MariaDB.',
+        'setup needs pipelines from definePipeline that read Postgres, MySQL or MariaDB.',
         advise`For any other source, ${strandline('doctor')} lists what is missing.`,
       );
     const admin = await withSuffix(parseTarget(url ?? first.settings.url ?? ''));
@@ -96,9 +96,7 @@ export class Setup {
     const roles = new Map<Configured, string>();
     for (const one of pipelines) roles.set(one, await roleOf(one, admin, survey.user));
     const others = given.filter((pipeline) => configuredOf(pipeline) === null);
-    const notes = others.map(
-      ({ name }) => `The pipeline ${name} reads no outbox table, and was left as it is.`,
-    );
+    const notes = others.map(({ name }) => `The pipeline ${name} reads no database, and was left as it is.`);
     return new Setup(pipelines, { admin, server, place, survey, roles }, [...survey.notes, ...notes]);
   }
 

@@ -40,6 +40,7 @@ export async function refuseTakenName(
     if (publication === null && slot.reader !== null)
       throw slotTaken(slot, `is being read by ${describeReader(slot.reader)}`);
   }
+  if (tables.length === 0) return;
   const theirs = saved && (await findOtherPipeline(sql, saved, tableFieldsOf(choice)));
   if (theirs !== null) throw taken(`its pipeline reads ${theirs}`);
   // Such a publication does not show whose it is. Without a SQL store, only the grants of an earlier init do.

@@ -58,7 +58,8 @@ export async function readNeeds(sql: pg.Client, choice: Choice): Promise<Needs> 
   const grantee = role === null ? 'public' : choice.role;
   const { mayConnect, mayReadLargeObjects } = await readDatabasePrivileges(sql, grantee);
   const others = tablesOf(choice).filter((table) => quoteTable(table) !== quoteTable(choice.table));
-  const tables = await readTablePrivileges(sql, [choice.table, ...others], grantee);
+  const names = tablesOf(choice).length === 0 ? [] : [choice.table, ...others];
+  const tables = await readTablePrivileges(sql, names, grantee);
   const published = await readPublishedTables(sql, name, tables.map(logName));
   return {
     role,

@@ -50,6 +50,16 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
     'A slot with this name exists without its publication and cannot be read. If the pipeline has run, its next start says how to deliver the missing rows.',
     namedRole(server.mayReplicate ? server.user : choice.role, 'if nothing else uses the slot'),
   );
+  const first = needs.hasSlot ? [drop] : [];
+  if (needs.tables.length === 0)
+    return [
+      ...first,
+      step(
+        `create publication ${publication} with (${options});`,
+        'The stream needs a publication, although logical messages belong to no table.',
+        server.mayCreateInDatabase ? SESSION : ownerOf('database', server.databaseOwner),
+      ),
+    ];
   const hasWildcard = wildcardsOf(choice).length > 0;
   const later = hasWildcard
     ? ' Add each new table to it before its first insert, and grant the role select on the table and usage on its schema.'
@@ -64,7 +74,7 @@ export function publicationSteps(server: SetupServer, needs: Needs, choice: Choi
       owner,
       step(`create publication ${publication} for ${scope} with (${options});`, why, executor),
     );
-  return [...(needs.hasSlot ? [drop] : []), ...asOwnerOfAll(server, owners, create)];
+  return [...first, ...asOwnerOfAll(server, owners, create)];
 }
 
 /**

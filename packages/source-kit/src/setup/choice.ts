@@ -27,7 +27,10 @@ export interface Choice {
   /** The pipeline's name. */
   readonly name: string;
   readonly table: TableName;
-  /** For several tables with the layout of `table`: qualified names and patterns, and the tables that match now. */
+  /**
+   * For several tables with the layout of `table`: qualified names and patterns, and the tables that match now. Both are empty for a
+   * pipeline that reads only logical messages, whose `table` has no name.
+   */
   readonly several?:
     | { readonly patterns: readonly string[]; readonly matches: readonly TableName[] }
     | undefined;
