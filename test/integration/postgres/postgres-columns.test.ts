@@ -47,6 +47,7 @@ describe('a payload in a large object', () => {
       TABLE,
       `create role ${readerOf(name)} login replication password '${new URL(url).password}'`,
       `create publication strandline_${name} for table outbox`,
+      `grant select on outbox to ${readerOf(name)}; create schema strandline authorization ${readerOf(name)}`,
     );
     const source = { ...single, url: asReader(url) };
     const denied = await stage.start(source);
