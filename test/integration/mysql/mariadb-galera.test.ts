@@ -33,7 +33,7 @@ async function rejoin(node: MysqlServer, meanwhile: () => Promise<void>): Promis
 describe('Galera nodes that number their own GTIDs', { timeout: 120_000 }, () => {
   const nodes = twoNodes({}, {});
 
-  test('doctor warns, and without a history a move stops the pipeline until it is back', async () => {
+  test('doctor warns, and without onGap a move stops the pipeline until it is back', async () => {
     await using app = await InitProject.create(nodes.a);
     expect((await app.command('doctor')).stdout).toMatch(/wsrep_gtid_mode OFF/);
     await app.deliver(1);

@@ -51,7 +51,7 @@ describe.each([
   ['mysql', 'without GTIDs', { 'gtid-mode': 'OFF' }],
   ['mariadb', 'with GTIDs', {}],
 ] as const)('a bookmark on %s %s', { timeout: 120_000 }, (kind, _, settings) => {
-  test('is refused after a reset without a history, although the new log has grown past it', async () => {
+  test('is refused after a reset before the first start, although the new log has grown past it', async () => {
     await using app = await InitProject.create(await servers.fresh(kind, settings));
     const pipeline = await app.define();
     await app.insert(1);

@@ -1,7 +1,7 @@
 import { problemsOf } from '@strandline/pipeline';
 import { startMariadb, startMysql, startMysqlGroup, startReplica, withConnection } from '@strandline/servers';
 import { asReader, TcpProxy, waitUntil } from '@strandline/test-kit';
-import type { Pipeline } from 'strandline';
+import { deadLetters, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
 import { outboxDatabase } from '../shared/mysql-database.js';
@@ -88,7 +88,10 @@ test('a replica that reorders commits, and a balanced address, are named by heal
   const failed = async ({ pipeline }: Follower): Promise<string[]> =>
     (await examine(pipeline)).findings.filter(({ result }) => result === 'fail').map(({ check }) => check);
 
-  await using reader = await Follower.start(on(replica, db.url), { undecidedXa: 'ignore' });
+  await using reader = await Follower.start(on(replica, db.url), {
+    undecidedXa: 'ignore',
+    deadLetters: deadLetters({ mysql: { url: db.url } }),
+  });
   await reports(reader, 'SOURCE_UNSAFE the replica has parallel appliers');
   expect(await failed(reader)).toEqual(['mysql-commit-order']);
   await run(replica.url, 'stop replica', 'set persist replica_preserve_commit_order = ON', 'start replica');

@@ -1,6 +1,6 @@
 import { MysqlDatabase } from '@strandline/mysql/setup';
 import { startMariadb, withConnection, type MysqlServer } from '@strandline/servers';
-import { testMysqlDatabase, testOutbox, waitUntil } from '@strandline/test-kit';
+import { testMysqlDatabase, testOutbox } from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { closing } from '../../../packages/conformance/src/case.js';
@@ -75,15 +75,12 @@ test('on a read-only server, a command still sees the owner and the controls', a
   await asAdministrator(`revoke read_only admin on *.* from '${db.name}'@'%'`);
   const options = { mysql: { url: db.url } };
   await pipelines.start(() => undefined, { deadLetters: deadLetters(options) });
+  await db.waitFor('the owner has reported', 'select count(*) = 1 from strandline_instances');
   await asAdministrator('set global read_only = on');
   try {
     const command = pipelines.define(() => undefined, { deadLetters: deadLetters(options) });
     expect(await command.control.controls()).toMatchObject({ paused: null });
-    await asAdministrator(`delete from ${db.name}.strandline_instances`);
-    await waitUntil(
-      'the owner is listed',
-      async () => (await command.offsets.instances.list('shop')).length === 1,
-    );
+    expect(await command.offsets.instances.list('shop')).toHaveLength(1);
     expect(
       await command.source.inspect({
         pipeline: 'shop',

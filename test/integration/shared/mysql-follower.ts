@@ -1,4 +1,4 @@
-import type { Offset, OutboxEvent } from '@strandline/core';
+import type { DeadLetterStore, Offset, OutboxEvent } from '@strandline/core';
 import { asReader, TestLog, waitUntil, type MysqlServerKind } from '@strandline/test-kit';
 import type { Connection, Pool } from 'mysql2/promise';
 import { definePipeline, memoryOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
@@ -10,6 +10,8 @@ export interface FollowOptions extends Partial<MysqlOptions> {
   readonly name?: string;
   /** Where the offset is kept: give one on to play a restart. */
   readonly storage?: Map<string, Offset>;
+  /** The reader of a replica needs one on a writable server. */
+  readonly deadLetters?: DeadLetterStore;
   readonly onEvent?: (event: OutboxEvent) => unknown;
 }
 
@@ -22,7 +24,13 @@ export class Follower implements AsyncDisposable {
   failure: unknown = null;
 
   private constructor(url: string, options: FollowOptions) {
-    const { name = 'follower', storage = new Map<string, Offset>(), onEvent, ...source } = options;
+    const {
+      name = 'follower',
+      storage = new Map<string, Offset>(),
+      deadLetters,
+      onEvent,
+      ...source
+    } = options;
     this.storage = storage;
     this.pipeline = definePipeline({
       name,
@@ -34,6 +42,7 @@ export class Follower implements AsyncDisposable {
         ...source,
       }),
       offsets: memoryOffsets({ storage }),
+      ...(deadLetters && { deadLetters }),
       log: this.log,
       handle: (event) => {
         this.events.push(event);
