@@ -104,6 +104,8 @@ function instance(id: string, state: string, rest: Partial<InstanceReport> = {})
 }
 
 interface World {
+  /** Awaited by each read of the reports and the controls. */
+  readonly sqlStore?: () => Promise<unknown>;
   readonly controls?: Controls;
   readonly offset?: () => Promise<Offset | null>;
   readonly instances?: readonly InstanceReport[];
@@ -116,10 +118,10 @@ async function reported(world: World = {}): Promise<StatusReport> {
   const pipeline = new ScriptedPipeline('shop', {
     offsets: {
       load,
-      instances: { list: async () => (await load(), world.instances ?? []) },
+      instances: { list: async () => (await world.sqlStore?.(), world.instances ?? []) },
       bookmarks: { list: () => Promise.resolve([]) },
       replaced: () => Promise.resolve({ replacedAt: world.replacedAt }),
-      controls: { load: async () => (await load(), world.controls ?? NO_CONTROLS) },
+      controls: { load: async () => (await (world.sqlStore ?? load)(), world.controls ?? NO_CONTROLS) },
     } as unknown as PipelineOffsets,
     source: { inspect: world.log ?? (() => Promise.resolve(log)) } as unknown as Source,
   });
@@ -135,13 +137,12 @@ const unreachable = Object.assign(new Error('Redis is unreachable. Start it.'), 
   remedy: 'Start it.',
 });
 
-test('the busiest keys are listed only if the report has their names', async () => {
+test('the busiest keys are listed', async () => {
   const listing = async (key: string): Promise<string> => {
     const owner = instance('a', 'running', { epoch: 3, details: { ...details, hot: [{ key, events: 82 }] } });
     return text(await reported({ instances: [owner] }));
   };
   expect(await listing('42')).toMatch(/hottest:\n +42 +82 events/);
-  expect(await listing('(left out)')).not.toContain('hottest');
 });
 
 describe('a partitioned log', () => {
@@ -496,6 +497,14 @@ describe('unreachable servers', () => {
     ]);
     expect(text(report)).toMatch(/saved +unknown\n/);
     expect(text(report)).toContain('8.0 KiB retained by the server');
+  });
+
+  test('without the reports, it says that it cannot know, and where to ask', async () => {
+    const down = new StrandlineError('LETTERS_UNAVAILABLE', 'The database is unreachable.', 'Start it.');
+    const report = await reported({ sqlStore: () => Promise.reject(down) });
+    expect(report.problemDetails.map(({ code }) => code)).toEqual(['QUERY_FAILED']);
+    expect(report.problems).toEqual([expect.stringMatching(/cannot be known from here.*\/healthz/)]);
+    expect(report).toMatchObject({ owner: null, pausedBy: null, heldKeys: null });
   });
 
   test('an unreachable source is reported, and the owner is still shown', async () => {

@@ -9,7 +9,14 @@ import {
 } from '@strandline/core';
 import { isRetryable, PipelineError } from '../support/errors.js';
 import { controlsMoved, MAX_ATTEMPTS, type ControlState } from './change-controls.js';
-import { loadFormer, removeFormer, withFormer } from './former-controls.js';
+import {
+  beforeRemoval,
+  isLeft,
+  loadFormer,
+  readsFormer,
+  removeFormer,
+  withFormer,
+} from './former-controls.js';
 import { NAMED_HANDLERS } from './replay-holds.js';
 
 interface Parts {
@@ -40,6 +47,8 @@ export class SqlControls implements ControlStore {
   readonly #last = new Map<string, ControlRecord | null>();
   /** The names for which this process no longer asks the offset store. */
   readonly #moved = new Set<string>();
+  /** The names whose former controls are stored, but not deleted yet. */
+  readonly #undeleted = new Set<string>();
   #hasOwned = false;
 
   constructor(parts: Parts) {
@@ -78,27 +87,33 @@ export class SqlControls implements ControlStore {
     this.#hasOwned = true;
   }
 
-  /** For the owner: moves what has appeared since, from a command of 0.7.0 or a restored snapshot. */
+  /** For the owner: finishes the move, and moves what has appeared since, from a command of 0.7.0 or a restored snapshot. */
   async moveAgain(): Promise<void> {
     const { pipeline, offsets } = this.#parts;
-    const { paused, held } = await loadFormer(offsets, pipeline);
-    if (paused !== null || held.length > 0) await this.#move(pipeline);
+    if (isLeft(offsets, await loadFormer(offsets, pipeline))) this.#undeleted.add(pipeline);
+    for (const name of [...this.#undeleted]) await this.#move(name);
   }
 
   async #move(name: string): Promise<void> {
     const { pipeline, store, offsets } = this.#parts;
     for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
       const stored = await store.loadControls(name, null);
-      const { former, record } = this.#viewOf(stored, await loadFormer(offsets, name));
+      const view = viewOf(stored, await loadFormer(offsets, name));
+      const mustWait =
+        isLeft(offsets, view.former) && (await store.instances.list(pipeline)).some(readsFormer);
+      const record = mustWait ? view.record : beforeRemoval(view.record);
       // The pipeline gets a record even if it is empty. Without one, a command of 0.7.0 would write to the offset store.
-      const isNeeded = name === pipeline || former.revision > 0;
+      const isNeeded = name === pipeline || view.former.revision > 0;
       // After a write, the next round shows whether it has won.
       if (stored === null && isNeeded) await store.createControls(name, record);
       else if (stored !== null && record !== stored)
         await store.replaceControls(name, { ...record, revision: record.revision + 1 });
       else {
-        await removeFormer(offsets, name, former);
         this.#moved.add(name);
+        this.#undeleted.add(name);
+        if (mustWait) return;
+        await removeFormer(offsets, name, view.former);
+        this.#undeleted.delete(name);
         return;
       }
     }
@@ -107,13 +122,13 @@ export class SqlControls implements ControlStore {
 
   async #read(name: string, known: ControlRecord | null = null): Promise<View> {
     const { store, offsets } = this.#parts;
-    if (this.#moved.has(name)) return this.#viewOf(await this.#stored(name, known), NO_CONTROLS);
+    if (this.#moved.has(name)) return viewOf(await this.#stored(name, known), NO_CONTROLS);
     // In this order, a move in between cannot hide an entry from both reads.
     const [former] = await Promise.allSettled([loadFormer(offsets, name)]);
     const stored = await this.#stored(name, known);
     if (former.status === 'fulfilled') {
       if (stored !== null && former.value.revision === 0) this.#moved.add(name);
-      return this.#viewOf(stored, former.value);
+      return viewOf(stored, former.value);
     }
     // Once the pipeline has a record, its commands work while the offset store is down. The owner moves what that may still have.
     if (
@@ -122,18 +137,13 @@ export class SqlControls implements ControlStore {
     )
       throw former.reason;
     this.#moved.add(name);
-    return this.#viewOf(stored, NO_CONTROLS);
+    return viewOf(stored, NO_CONTROLS);
   }
 
   async #stored(name: string, known: ControlRecord | null): Promise<ControlRecord | null> {
     const stored = await this.#parts.store.loadControls(name, known);
     this.#last.set(name, stored);
     return stored;
-  }
-
-  #viewOf(stored: ControlRecord | null, former: Controls): View {
-    const base = stored ?? { ...NO_CONTROLS, revision: former.revision, merged: null };
-    return { stored, former, record: withFormer(base, former, this.#parts.offsets) };
   }
 
   /** An owner that does not report to the SQL store would not obey what is written there. */
@@ -148,6 +158,11 @@ export class SqlControls implements ControlStore {
       'Run the command with the release and the config of that process, or stop the process first.',
     );
   }
+}
+
+function viewOf(stored: ControlRecord | null, former: Controls): View {
+  const base = stored ?? { ...NO_CONTROLS, revision: former.revision, merged: null };
+  return { stored, former, record: withFormer(base, former) };
 }
 
 function controlsOf({ revision, paused, held }: Controls): Controls {

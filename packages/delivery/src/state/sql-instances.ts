@@ -1,4 +1,5 @@
 import type { InstanceReport, InstanceStore, RenewingInstanceStore } from '@strandline/core';
+import { REPORT_FORMAT } from './former-controls.js';
 import { aged, changeOf } from './report-changes.js';
 
 /** Milliseconds after a write in which mere progress is not written. A busy owner thus writes only every second report. */
@@ -25,12 +26,12 @@ export class SqlInstances implements InstanceStore {
   }
 
   async list(pipeline: string): Promise<readonly InstanceReport[]> {
-    return (await this.#store.list(pipeline)).map(aged);
+    return (await this.#store.list(pipeline)).map(({ format: _, ...report }) => aged(report));
   }
 
-  async report(pipeline: string, report: InstanceReport, ttl: number): Promise<void> {
+  async report(pipeline: string, given: InstanceReport, ttl: number): Promise<void> {
     await this.#open();
-    const store = this.#store;
+    const [store, report] = [this.#store, { ...given, format: REPORT_FORMAT }];
     const at = performance.now();
     for (const [id, written] of this.#written) if (at - written.at > REMEMBERED) this.#written.delete(id);
     const last = this.#written.get(report.id);

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import type { InstanceStore, InstanceReport, Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import { errorFields } from '../support/error-fields.js';
-import { errorWarning } from '../support/warnings.js';
+import { errorWarning, problemWarning } from '../support/warnings.js';
 
 /** Milliseconds. */
 const REPORT_INTERVAL = 1_000;
@@ -41,10 +41,9 @@ export class InstanceReporter {
   #isStale = false;
   #ended = false;
   #arrived = false;
-  /** Consecutive reports that did not reach the store. */
+  /** Consecutive reports that have failed, or fell due while one was waiting, as for a lock. */
   #failures = 0;
-  /** Reports that fell due while one was waiting, as for a lock, since the last that arrived. */
-  #skipped = 0;
+  #hasFailed = false;
 
   constructor(options: InstanceReporterOptions) {
     this.#options = options;
@@ -54,19 +53,19 @@ export class InstanceReporter {
     this.#timer = setInterval(() => {
       this.#options.tick?.();
       if (this.#pending === null) this.#report();
-      else this.#skipped += 1;
+      else this.#missed(null);
     }, REPORT_INTERVAL).unref();
     this.#report();
   }
 
   /** Whether several reports in a row have failed or are overdue. */
   get isFailing(): boolean {
-    return this.#failures + this.#skipped >= WARN_AFTER;
+    return this.#failures >= WARN_AFTER;
   }
 
   /** Whether the last report that has ended reached the store. */
   get reachesStore(): boolean {
-    return this.#failures === 0;
+    return !this.#hasFailed;
   }
 
   /** Resolves when the report in progress has arrived or failed. */
@@ -130,16 +129,19 @@ export class InstanceReporter {
     const { register, pipeline, log } = this.#options;
     try {
       await register.report(pipeline, this.#current(), ttl);
-      this.#arrived = true;
-      this.#failures = 0;
-      this.#skipped = 0;
+      if (this.isFailing) log.info({}, 'The SQL store accepts writes again.');
+      [this.#arrived, this.#hasFailed, this.#failures] = [true, false, 0];
     } catch (error) {
-      this.#arrived = false;
-      this.#failures += 1;
-      log[this.#failures === WARN_AFTER ? 'warn' : 'debug'](
-        errorWarning(error),
-        "cannot write this process's status report",
-      );
+      [this.#arrived, this.#hasFailed] = [false, true];
+      this.#missed(error);
     }
+  }
+
+  #missed(error: unknown): void {
+    this.#failures += 1;
+    this.#options.log[this.#failures === WARN_AFTER ? 'warn' : 'debug'](
+      { ...problemWarning('SQL_STORE_UNWRITABLE'), ...(error !== null && errorWarning(error)) },
+      "Cannot write to the SQL store; this process's status report is missing there.",
+    );
   }
 }

@@ -25,7 +25,7 @@ export function faultOf(error: unknown): Pick<InstanceDetails, 'fault'> {
   if (!(error instanceof StrandlineError)) return {};
   const { key, remedy } = error;
   const code = String(error.code);
-  // Unlike a message, a remedy also goes to Redis and into health output, which have no keys.
+  // Unlike a message, a remedy also goes into health output, which has no keys.
   const hasKey = key !== undefined && remedy.includes(key);
   return {
     fault: {

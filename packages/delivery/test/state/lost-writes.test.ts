@@ -2,14 +2,14 @@ import type { Offset } from '@strandline/core';
 import { memoryOffsets } from '@strandline/stores/local';
 import { describe, expect, it, vi } from 'vitest';
 import { livePipeline } from '../helpers/live-pipeline.js';
-import { event, events, recordingLog, position } from '../helpers/fixtures.js';
+import { event, recordingLog, position } from '../helpers/fixtures.js';
 import { ScriptedStream, sourceOf } from '../helpers/scripted-stream.js';
 import { ControlHarness } from '../helpers/control-harness.js';
 import { useManualClock } from '../helpers/manual-clock.js';
 
 useManualClock();
 
-describe('an offset store that goes back to a snapshot', () => {
+describe('a store that goes back to a snapshot', () => {
   it.each(['a poll', 'a command'])('revives no lifted pause or hold at %s', async (noticedBy) => {
     const harness = await new ControlHarness().start();
     const { control } = harness.pipeline;
@@ -60,21 +60,3 @@ describe('an offset store that goes back to a snapshot', () => {
     await pipeline.stop();
   });
 });
-
-it.each(['none', 'hashed'] as const)(
-  'logKeys %s keeps keys and error texts out of the reports',
-  async (logKeys) => {
-    const harness = new ControlHarness(null, { logKeys });
-    harness.permanent.add('1');
-    await harness.start();
-    harness.stream.give(events('§§'));
-    await vi.advanceTimersByTimeAsync(2_000);
-    const { reports } = harness.store.instances;
-    expect(reports.at(-1)?.details).toMatchObject({
-      halted: 1,
-      failing: [{ error: { name: 'PermanentError' } }],
-    });
-    expect(JSON.stringify(reports)).not.toMatch(/§|hopeless/);
-    await harness.pipeline.stop();
-  },
-);

@@ -22,7 +22,7 @@ it('an owner stays visible in the SQL store while the offset store does not answ
   await pipeline.start();
   await vi.advanceTimersByTimeAsync(2_000);
   const stall = gate();
-  vi.spyOn(offsets.instances, 'list').mockImplementation(() => stall.promise.then(() => []));
+  vi.spyOn(offsets.bookmarks, 'get').mockImplementation(() => stall.promise.then(() => null));
   await vi.advanceTimersByTimeAsync(20_000);
   expect(await sql.state?.().instances.list('shop')).toMatchObject([{ state: 'running' }]);
 

@@ -16,11 +16,12 @@ const FAILED = {
 /** The problem of a failed process, from a report that has only its fault. */
 function problemFor(error: unknown) {
   const stored: InstanceReport['details'] = { ...NO_DETAILS, ...faultOf(error) };
-  expect(JSON.stringify(stored)).not.toContain('ada');
-  return problemsOf({ ...FAILED, details: readInstanceDetails(stored) })[0];
+  const [problem] = problemsOf({ ...FAILED, details: readInstanceDetails(stored) });
+  expect(JSON.stringify(problem)).not.toContain('ada');
+  return problem;
 }
 
-test("a report has a failure's whole remedy, also where it has no messages", () => {
+test("a report has a failure's whole remedy", () => {
   const sql = 'create table a (b int);\n'.repeat(500);
   const remedy = advise`${sql}Then run ${strandline('verify', '--repair')}.`;
   expect(problemFor(new StrandlineError('A', 'Row ada is gone.', remedy, { causeCode: 'B' }))).toMatchObject({

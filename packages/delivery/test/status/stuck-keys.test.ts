@@ -1,7 +1,7 @@
 import { DeferError, inboxWait, PermanentError } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { ENDED_REPLAY } from '../../src/state/replay-holds.js';
-import { readInstanceDetails, type InstanceDetails } from '../../src/status/instance-details.js';
+import { readInstanceDetails } from '../../src/status/instance-details.js';
 import { KeyExplainer } from '../../src/status/key-facts.js';
 import { waitOf, type KeyActions, type KeyFacts } from '../../src/status/key-wait.js';
 import { problemsOf } from '../../src/status/problems.js';

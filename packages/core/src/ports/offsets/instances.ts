@@ -13,6 +13,8 @@ export interface InstanceReport {
   readonly reportedAt: string;
   /** Further details for `strandline status`: plain JSON of at most 64 KiB. */
   readonly details: unknown;
+  /** In a SQL store, 2 for the reports of releases after 0.7.0. */
+  readonly format?: number;
   /** Set by `list` for a report that was renewed: milliseconds from `reportedAt` to the last renewal. */
   readonly unchangedFor?: number;
 }
