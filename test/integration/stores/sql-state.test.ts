@@ -1,4 +1,4 @@
-import { NO_CONTROLS, type ControlStore, type InstanceReport, type Order } from '@strandline/core';
+import { NO_CONTROLS, type Order } from '@strandline/core';
 import {
   databaseKinds,
   sourceKinds,
@@ -14,15 +14,16 @@ import { Pipelines } from '../shared/pipelines.js';
 
 const NAME = 'orders';
 const UNREACHABLE = 'postgres://nobody@127.0.0.1:1/nothing';
+const HOW_TO_STOP = /stop all of the pipeline's processes/;
 
 function order(): Order {
   return { by: 'ann', at: new Date().toISOString(), note: 'secret note' };
 }
 
-/** A pipeline with a SQL store. `older` is its offset store, as a release without state tables uses it. */
+/** A pipeline with a SQL store. */
 class Shop implements AsyncDisposable {
   readonly pipelines: Pipelines;
-  readonly older: OffsetStore;
+  readonly offsets: OffsetStore;
   readonly seen: string[] = [];
 
   private constructor(
@@ -30,7 +31,7 @@ class Shop implements AsyncDisposable {
     readonly database: LetterDatabase,
   ) {
     this.pipelines = new Pipelines(outbox, NAME);
-    this.older = memoryOffsets({ storage: this.pipelines.storage });
+    this.offsets = memoryOffsets({ storage: this.pipelines.storage });
   }
 
   static async open(kind: DatabaseKind = 'postgres'): Promise<Shop> {
@@ -49,15 +50,6 @@ class Shop implements AsyncDisposable {
     return pipeline;
   }
 
-  async olderCommand(by: Parameters<ControlStore['change']>[2]): Promise<void> {
-    const { controls } = this.older;
-    while ((await controls.change(NAME, await controls.load(NAME), by)) === null);
-  }
-
-  async inOffsetStore(): Promise<string> {
-    return JSON.stringify([await this.older.controls.load(NAME), await this.older.instances.list(NAME)]);
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     await this.pipelines[Symbol.asyncDispose]();
     await this.database[Symbol.asyncDispose]();
@@ -66,7 +58,7 @@ class Shop implements AsyncDisposable {
 }
 
 describe('with a SQL store', () => {
-  test.each(sourceKinds)('%s: the offset store holds no pause, hold or status', async (kind) => {
+  test.each(sourceKinds)('%s: it has the pause, holds and status until `destroy`', async (kind) => {
     await using shop = await Shop.open(kind);
     const owner = await shop.start();
     const command = shop.define();
@@ -74,81 +66,39 @@ describe('with a SQL store', () => {
     await command.control.pause(order());
     await waitUntil('the owner is paused', () => owner.status().paused === 'operator');
     await waitUntil('it reports', async () => (await command.offsets.instances.list(NAME)).length === 1);
-    expect(await shop.inOffsetStore()).toBe(JSON.stringify([NO_CONTROLS, []]));
     await owner.stop();
     const removed = await command.destroy();
     expect(removed.map(({ detail }) => detail).join()).toContain('strandline_controls: 1 row');
     expect(await command.control.controls()).toEqual(NO_CONTROLS);
   });
 
-  test('the controls of an older release move there, and its commands keep working', async () => {
-    await using shop = await Shop.open();
-    await shop.olderCommand({ paused: order(), held: [{ key: 'secret key', ...order() }] });
-    const owner = await shop.start();
-    expect(owner.status().paused).toBe('operator');
-    await waitUntil('they have moved', async () => !(await shop.inOffsetStore()).includes('secret'));
-    expect(await owner.control.controls()).toMatchObject({
-      paused: { by: 'ann' },
-      held: [{ key: 'secret key' }],
-    });
-
-    await shop.outbox.insert([{ key: 'secret key' }, { key: 'other' }]);
-    await shop.olderCommand({ paused: null, held: [] });
-    await waitUntil('the older resume has worked', () => shop.seen.length > 0);
-    expect(shop.seen).toEqual(['other']);
-    await shop.olderCommand({ paused: order(), held: [] });
-    await waitUntil('the older pause has worked', () => owner.status().paused === 'operator');
-  });
-
-  test('an older process gets a copy for as long as it runs', async () => {
-    await using shop = await Shop.open();
-    const owner = await shop.start();
-    const { at } = order();
-    const standby: InstanceReport = {
-      id: 'old',
-      host: 'h',
-      pid: 1,
-      state: 'standby',
-      epoch: null,
-      startedAt: at,
-      reportedAt: at,
-      details: {},
-    };
-    await shop.older.instances.report(NAME, standby, 600_000);
-    const command = shop.define();
-    await command.control.hold('secret 1');
-    await command.control.hold('secret 2');
-    const { held } = await shop.older.controls.load(NAME);
-    expect(held).toMatchObject([{ key: 'secret 1' }, { key: 'secret 2' }]);
-    await waitUntil('it sees the owner', async () => (await shop.older.instances.list(NAME)).length === 2);
-    expect(await command.offsets.instances.list(NAME)).toHaveLength(2);
-
-    await shop.olderCommand({ paused: null, held: held.slice(1) });
-    await shop.older.instances.leave(NAME, 'old');
-    await waitUntil('the copy is gone', async () => !(await shop.inOffsetStore()).includes('secret'));
-    expect((await owner.control.controls()).held).toMatchObject([{ key: 'secret 2' }]);
-  });
-
-  test('a role without DDL rights runs, and moves its controls once the tables exist', async () => {
+  test('a role without DDL rights starts only once the state tables exist', async () => {
     await using shop = await Shop.open();
     const store = deadLetters(shop.database.options());
     await store.migrate?.({ apply: true });
     await store.close();
     const poor = await shop.database.poorUser();
     await poor.grant();
-    const owner = await shop.start(poor.url);
-    await owner.control.hold('secret key');
-    expect(await shop.inOffsetStore()).toContain('secret key');
-    expect(await owner.deadLetters?.diagnose()).toContainEqual(
-      expect.objectContaining({ check: 'state-tables', result: 'warn' }),
+    const command = shop.define(poor.url);
+    const refusal = {
+      code: 'LETTERS_SCHEMA',
+      message: expect.stringMatching(/state tables[^]*strandline (setup|migrate)/) as string,
+    };
+    await expect(shop.start(poor.url)).rejects.toMatchObject(refusal);
+    await expect(command.control.pause()).rejects.toMatchObject(refusal);
+    expect(await command.control.controls()).toEqual(NO_CONTROLS);
+    expect(await command.deadLetters?.diagnose()).toContainEqual(
+      expect.objectContaining({ check: 'state-tables', result: 'fail' }),
     );
 
-    await shop.database.run((await owner.deadLetters?.migrate())?.sql ?? '');
-    await waitUntil('the hold has moved', async () => !(await shop.inOffsetStore()).includes('secret'));
-    expect((await owner.control.controls()).held).toMatchObject([{ key: 'secret key' }]);
+    await shop.database.run((await command.deadLetters?.migrate())?.sql ?? '');
+    await shop.database.run(`grant all on all tables in schema public to ${new URL(poor.url).username}`);
+    const owner = await shop.start(poor.url);
+    await command.control.pause();
+    await waitUntil('the owner is paused', () => owner.status().paused === 'operator');
   });
 
-  test('whose state tables are locked or unwritable, the owner is still listed and obeys a pause', async () => {
+  test('whose state tables are locked or unwritable, the owner says so and delivers, and a pause fails', async () => {
     await using shop = await Shop.open();
     const administrator = shop.define();
     await administrator.deadLetters?.migrate({ apply: true });
@@ -163,27 +113,31 @@ describe('with a SQL store', () => {
     {
       await using holder = await shop.database.hold();
       await holder.run('lock table strandline_instances in share mode');
-      await waitUntil('it reports elsewhere', async () => (await shop.older.instances.list(NAME)).length > 0);
+      await waitUntil('it reports the lock', () => owner.details().sqlStoreUnwritable === true);
     }
+    await waitUntil('the lock is gone', () => owner.details().sqlStoreUnwritable === undefined);
     await shop.database.run(
       `revoke insert, update on strandline_instances, strandline_controls from ${role}`,
     );
     await waitUntil('it reports the problem', () => owner.details().sqlStoreUnwritable === true);
-    expect(shop.pipelines.log.count('Cannot write to the SQL store')).toBe(1);
-    expect(await isListed()).toBe(true);
-    await shop.define(poor.url).control.pause(order());
-    await waitUntil('it is paused', () => owner.status().paused === 'operator');
+    await expect(shop.define(poor.url).control.pause()).rejects.toThrow(HOW_TO_STOP);
+    await shop.outbox.insert([{ key: 'a' }]);
+    await waitUntil('it delivers', () => shop.seen.length > 0);
+    expect(owner.status().offsetsReached).toBe(true);
 
     await shop.database.run(`grant all on all tables in schema public to ${role}`);
     await waitUntil('it has recovered', () => owner.details().sqlStoreUnwritable === undefined);
   });
 
-  test('that is unreachable, an operator can still pause', async () => {
+  test('that is unreachable, a pause fails and says how to stop delivery', async () => {
     await using shop = await Shop.open();
-    const owner = await shop.start();
-    expect(await shop.define(UNREACHABLE).control.pause(order())).toMatchObject({ changed: true });
-    expect(await shop.inOffsetStore()).not.toContain('secret');
-    await waitUntil('the owner is paused', () => owner.status().paused === 'operator');
+    await shop.start();
+    await expect(shop.define(UNREACHABLE).control.pause(order())).rejects.toMatchObject({
+      code: 'LETTERS_UNAVAILABLE',
+      transient: true,
+      remedy: expect.stringMatching(HOW_TO_STOP) as string,
+    });
+    expect(await shop.define().control.controls()).toEqual(NO_CONTROLS);
   });
 });
 
@@ -197,7 +151,7 @@ describe.each(databaseKinds)('%s: a config of another source that shares the off
     const production = await shop.start();
     await production.bookmark('kept');
     await production.stop();
-    const offset = await shop.older.load(NAME);
+    const offset = await shop.offsets.load(NAME);
     await using outbox = await testOutbox(kind);
     await using others = new Pipelines(outbox, NAME);
     const staging = others.define(() => Promise.reject(new PermanentError('not called')), settings());
@@ -221,11 +175,11 @@ describe.each(databaseKinds)('%s: a config of another source that shares the off
     };
     for (const [name, command] of Object.entries(commands))
       await expect(command(), name).rejects.toMatchObject({ code: 'PIPELINE_IDENTITY' });
-    expect(await shop.older.load(NAME)).toEqual(offset);
+    expect(await shop.offsets.load(NAME)).toEqual(offset);
     expect(await shop.define().control.controls()).toEqual(NO_CONTROLS);
 
-    await others.define(() => undefined, { offsets: shop.older }).offset.reset(undefined, { force: true });
-    expect(await shop.older.load(NAME)).toBeNull();
+    await others.define(() => undefined, { offsets: shop.offsets }).offset.reset(undefined, { force: true });
+    expect(await shop.offsets.load(NAME)).toBeNull();
   });
 });
 

@@ -9,7 +9,7 @@ export type PipelineErrorCode =
   | 'PIPELINE_CONFIG'
   /** The call is not valid in the pipeline's state, such as a second `start()`. Call `definePipeline()` again. */
   | 'PIPELINE_STATE'
-  /** The command needs a stopped pipeline. Stop every process, standbys included. After a crash, wait a few seconds. */
+  /** The command needs a stopped pipeline, or its owner does not use this SQL store. Stop every process, standbys included. After a crash, wait a few seconds. */
   | 'PIPELINE_RUNNING'
   /** `strandline destroy` could not remove a resource. Fix the cause and run it again. It continues with what is left. */
   | 'PIPELINE_DESTROY'

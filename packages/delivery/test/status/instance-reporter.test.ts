@@ -84,7 +84,10 @@ describe('the instance reporter', () => {
     await vi.advanceTimersByTimeAsync(1_000);
     expect(reporter.reachesStore).toBe(true);
     expect(register.reports).toHaveLength(4);
-    expect(logs.lines.filter(({ level }) => level !== 'debug')).toMatchObject([{ level: 'warn' }]);
+    expect(logs.lines.filter(({ level }) => level !== 'debug')).toMatchObject([
+      { level: 'warn', fields: { code: 'SQL_STORE_UNWRITABLE' } },
+      { level: 'info' },
+    ]);
     await reporter.end('left');
   });
 
