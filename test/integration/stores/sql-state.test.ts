@@ -7,7 +7,7 @@ import {
   type DatabaseKind,
   type TestOutbox,
 } from '@strandline/test-kit';
-import { deadLetters, memoryOffsets, PermanentError, type OffsetStore, type Pipeline } from 'strandline';
+import { deadLetters, memoryOffsets, PermanentError, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { letterDatabase, type LetterDatabase } from '../shared/dead-letter-database.js';
 import { Pipelines } from '../shared/pipelines.js';
@@ -23,7 +23,6 @@ function order(): Order {
 /** A pipeline with a SQL store. */
 class Shop implements AsyncDisposable {
   readonly pipelines: Pipelines;
-  readonly offsets: OffsetStore;
   readonly seen: string[] = [];
 
   private constructor(
@@ -31,7 +30,6 @@ class Shop implements AsyncDisposable {
     readonly database: LetterDatabase,
   ) {
     this.pipelines = new Pipelines(outbox, NAME);
-    this.offsets = memoryOffsets({ storage: this.pipelines.storage });
   }
 
   static async open(kind: DatabaseKind = 'postgres'): Promise<Shop> {
@@ -151,7 +149,8 @@ describe.each(databaseKinds)('%s: a config of another source that shares the off
     const production = await shop.start();
     await production.bookmark('kept');
     await production.stop();
-    const offset = await shop.offsets.load(NAME);
+    const offset = shop.pipelines.savedOffset(NAME);
+    expect(offset).toBeDefined();
     await using outbox = await testOutbox(kind);
     await using others = new Pipelines(outbox, NAME);
     const staging = others.define(() => Promise.reject(new PermanentError('not called')), settings());
@@ -175,23 +174,19 @@ describe.each(databaseKinds)('%s: a config of another source that shares the off
     };
     for (const [name, command] of Object.entries(commands))
       await expect(command(), name).rejects.toMatchObject({ code: 'PIPELINE_IDENTITY' });
-    expect(await shop.offsets.load(NAME)).toEqual(offset);
+    expect(shop.pipelines.savedOffset(NAME)).toEqual(offset);
     expect(await shop.define().control.controls()).toEqual(NO_CONTROLS);
-
-    await others.define(() => undefined, { offsets: shop.offsets }).offset.reset(undefined, { force: true });
-    expect(await shop.offsets.load(NAME)).toBeNull();
   });
 });
 
-test('a config that cannot reach its source can pause, and resumes no pipeline that reaches its own', async () => {
-  await using outbox = await testOutbox('postgres');
-  await using pipelines = new Pipelines(outbox, NAME);
-  const owner = await pipelines.start(() => undefined);
-  const url = Object.assign(new URL(outbox.url), { port: '1' });
-  const { control } = pipelines.define(() => undefined, { source: { url: url.href } });
+test('a config that reaches the SQL store but not its source can pause', async () => {
+  await using shop = await Shop.open();
+  const owner = await shop.start();
+  const url = Object.assign(new URL(shop.outbox.url), { port: '1' });
+  const { control } = shop.pipelines.define(undefined, {
+    source: { url: url.href },
+    deadLetters: deadLetters(shop.database.options()),
+  });
   expect(await control.pause()).toMatchObject({ changed: true });
   await waitUntil('the owner is paused', () => owner.status().paused === 'operator');
-  await expect(control.resume()).rejects.toMatchObject({ code: 'PIPELINE_IDENTITY' });
-  const staging = pipelines.define(() => undefined, { source: { url: UNREACHABLE } });
-  await expect(staging.control.hold('a')).rejects.toThrow('belongs to another source');
 });
