@@ -156,7 +156,7 @@ export class PostgresSource implements Source {
 
   identify(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<IdentifiedDatabase> {
     return this.#asObserver(open, ({ connector }) =>
-      withSession(connector, (sql) => identifyDatabase(connector, sql)),
+      withSession(connector, (sql) => identifyDatabase(connector, sql, this.#config)),
     );
   }
 

@@ -5,7 +5,7 @@ import { FAULTS, putIn, type Fault } from './faults.js';
 import { givenPlan } from './plans.js';
 import { play, shorten } from './play.js';
 import { formatSequence, parseSequence } from './sequence.js';
-import { Releases } from './team/releases.js';
+import { Releases } from '../shared/releases.js';
 
 const releases = new Releases();
 beforeAll(() => releases.modules('current').then(() => undefined), INSTALL_TIMEOUT);

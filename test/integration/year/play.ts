@@ -2,7 +2,7 @@ import { Failure } from './failure.js';
 import { givenPlan, stepNamed, type Plan } from './plans.js';
 import { formatStep, type Sequence, type Taken } from './sequence.js';
 import { freeKeys } from './steps/keys.js';
-import type { Releases } from './team/releases.js';
+import type { Releases } from '../shared/releases.js';
 import { Team } from './team/team.js';
 import { Transcript } from './team/transcript.js';
 

@@ -8,7 +8,7 @@ import { Failure } from './failure.js';
 import { drawnPlan, givenPlan, type Plan } from './plans.js';
 import { play, shorten, type Played } from './play.js';
 import { formatSequence, parseSequence } from './sequence.js';
-import { Releases } from './team/releases.js';
+import { Releases } from '../shared/releases.js';
 
 const { YEAR_SEEDS, YEAR_DATABASES, YEAR_SEQUENCES, YEAR_SHORTEN, YEAR_AT_ONCE = '3' } = process.env;
 const KINDS = (YEAR_DATABASES?.split(',') ?? ['postgres', 'mysql', 'mariadb']) as DatabaseKind[];

@@ -33,6 +33,7 @@ interface SetupFlags extends PipelineFlags {
   readonly sql?: true;
   readonly reset?: true;
   readonly newEnvironment?: true;
+  readonly sameEnvironment?: true;
   readonly yes?: true;
 }
 
@@ -52,6 +53,9 @@ lose, and whether it could continue, and then draws a new line. After a restore 
 
 --new-environment answers a first start that has found the pipeline's offset for another database of this name, or a replaced
 table. It discards nothing, and moves no line. Do not use it if production has moved here.
+
+--same-environment is the other answer, if that offset is of a pipeline that an earlier release ran without a SQL store. The
+pipeline then continues from it.
 
 Exit codes:
   0    the database fits the config, and the pipelines will start
@@ -79,6 +83,12 @@ export function addSetup(program: Command, runner: CommandRunner): void {
       new Option('--new-environment', 'confirm that this database has not replaced another one').conflicts(
         'sql',
       ),
+    )
+    .addOption(
+      new Option(
+        '--same-environment',
+        'confirm that a pipeline without a SQL store has run in this database',
+      ).conflicts(['sql', 'reset', 'newEnvironment']),
     )
     .addHelpText('after', HELP)
     .action(async (flags: SetupFlags) => {
@@ -145,7 +155,7 @@ async function run(
   setup.hasOffset = async ({ name, offsets }) => valueOf(await query(() => offsets.load(name))) !== null;
   const colors = colorsFor(stdout);
   const applied = await setup
-    .apply(flags.reset === true, knowsLogin, flags.newEnvironment)
+    .apply(flags.reset === true, knowsLogin, flags.newEnvironment, flags.sameEnvironment)
     .catch(async (error: unknown) => {
       if (flags.json !== true && setup.report.steps.length > 0)
         await written(styled(stdout), reportText(setup.report, colors));

@@ -12,8 +12,8 @@ export interface PipelineFacts {
   readonly kind: SourceDatabase['kind'];
   readonly settings: SourceSettings;
   readonly hasStartFrom: boolean;
-  /** The option `deadLetters`, with its `schemaOf`; null without that option. */
-  readonly store: { readonly schema: string | null | undefined } | null;
+  /** The option `deadLetters`, with its `schemaOf` and whether it has the source's address; null without that option. */
+  readonly store: { readonly schema: string | null | undefined; readonly isBeside: boolean } | null;
   /** `createdAt` is null if it is not a column's name. */
   readonly prune: { readonly keep: string; readonly createdAt: string | null } | null;
 }
@@ -55,7 +55,10 @@ function readFacts({ options }: PipelineInternals, database: SourceDatabase): Pi
     kind: database.kind,
     settings: database.settings(),
     hasStartFrom: startFrom !== undefined,
-    store: deadLetters === undefined ? null : { schema: schemaOf(deadLetters) },
+    store:
+      deadLetters === undefined
+        ? null
+        : { schema: schemaOf(deadLetters), isBeside: deadLetters.name === database.store('own').name },
     prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,
   };
 }
@@ -113,7 +116,7 @@ function storeOf(
   const own = kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
   const schema = store === null ? own : store.schema;
   // Among the application's tables on MySQL, each of ours gets a grant of its own.
-  const isPlanned = schema === own || (schema === null && kind === 'mysql');
+  const isPlanned = schema === own || (schema === null && kind === 'mysql' && store?.isBeside === true);
   return isPlanned ? { deadLetters: true, storeSchema: schema } : { deadLetters: false };
 }
 

@@ -45,7 +45,8 @@ import { judgeFirstStart } from './start-checks.js';
 import { checkLogin, checkNames, placeOf, roleOf } from './target.js';
 
 const INBOX_WHY = "Lets the handler's inbox record events.";
-const INBOX_BY = 'a user that may create this table and grant it';
+const STORE_WHY = 'Gives the SQL store a table that its user may not create.';
+const TABLE_BY = 'a user that may create this table and grant it';
 
 interface Target {
   readonly admin: ConnectionTarget;
@@ -61,7 +62,7 @@ interface Target {
 export class Setup {
   /** Called before a statement gives a role its password. */
   beforeNewRole: (() => void) | undefined;
-  /** A pipeline that is getting its first SQL store has run, but only the offset store knows. `setup()` does not connect to that. */
+  /** A pipeline that is getting its first SQL store has run, but only the offset store knows. */
   hasOffset: ((pipeline: Pipeline) => Promise<boolean>) | undefined;
   /** The pipelines that have got no starting line: why their start would stop, or null if a note says why. */
   readonly refusals = new Map<string, Error | null>();
@@ -128,8 +129,9 @@ export class Setup {
    *
    * @param knowsLogin false if the role exists, and the pipelines' URL lacks its password
    * @param isNew the operator says that this database has replaced no other
+   * @param isSame the operator says that an offset under a plain name is this database's
    */
-  async apply(reset: boolean, knowsLogin = true, isNew = false): Promise<SetupReport> {
+  async apply(reset: boolean, knowsLogin = true, isNew = false, isSame = false): Promise<SetupReport> {
     const { admin, place } = this.#target;
     const wasReset = new Set<Configured>();
     for (const [one, choice] of this.#choices(false)) {
@@ -143,17 +145,21 @@ export class Setup {
       this.#notes.push(...access.notes);
       const refusal = knowsLogin ? await checkLogin(one, admin, place) : null;
       if (refusal !== null && this.isApplied) throw refusedLogin(choice, refusal);
+      if (knowsLogin && refusal === null && !choice.deadLetters) await this.#createStore(one);
       const inboxes = await this.#inboxes(one);
       const here = inboxes?.filter((inbox) => inbox.place === place) ?? [];
-      await this.#grantInboxes(here.filter(({ areNeeded }) => areNeeded));
+      await this.#runOrList(inboxSteps(here.filter(({ areNeeded }) => areNeeded)), this.isApplied);
       const resets = reset && this.isApplied;
       if (resets) await this.#reset(one, choice, here.length !== inboxes?.length);
       else if (reset)
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
       if (resets) wasReset.add(one);
     }
-    for (const [one, choice] of this.#choices(false))
-      await this.#drawLine(one, choice, knowsLogin, { wasReset: wasReset.has(one), isNew });
+    for (const [one, choice] of this.#choices(false)) {
+      const mayBeOlder = knowsLogin && !wasReset.has(one);
+      if (!mayBeOlder || !(await this.#upgrade(one, isNew, isSame)))
+        await this.#drawLine(one, choice, knowsLogin, { wasReset: wasReset.has(one), isNew });
+    }
     return this.report;
   }
 
@@ -167,6 +173,33 @@ export class Setup {
       here.push(...script.here, ...inboxSteps(inboxes));
     }
     return { anywhere: withoutRepeats(anywhere), here: withoutRepeats(here) };
+  }
+
+  /** Lets a pipeline continue that an earlier release has run under its plain name. False if it is surely no such pipeline. */
+  async #upgrade(one: Configured, isNew: boolean, isSame: boolean): Promise<boolean> {
+    const found = await judgeFirstStart(one);
+    if (found === 'first' || found === 'unknown') return false;
+    const isAsked =
+      found instanceof StrandlineError &&
+      found.commands?.some(({ args }) => args.includes('--same-environment')) === true;
+    if (isAsked && !isSame) {
+      if (!isNew) this.refusals.set(one.name, found);
+      return !isNew;
+    }
+    // Until the grants are complete, the start must go on asking for a set-up.
+    if (!this.isApplied) return found !== 'has run';
+    try {
+      const isPlain = await one.keepPlainName(isAsked);
+      if (isPlain && found !== 'has run')
+        this.#notes.push(
+          `The pipeline ${one.name} has run with an earlier release, and continues where it is. If it has run without deadLetters, stop all of its processes before you start a new one.`,
+        );
+      return isPlain;
+    } catch (error) {
+      if (!(error instanceof StrandlineError)) throw error;
+      this.refusals.set(one.name, error);
+      return true;
+    }
   }
 
   async #drawLine(
@@ -235,7 +268,7 @@ export class Setup {
 
   /** @param isAnew the pipeline's next start is a first start, whatever its stores have */
   async #grant(one: Configured, choice: Choice, isAnew: boolean, access: OutboxAccess): Promise<void> {
-    const { settings, options } = one;
+    const { settings } = one;
     const { server, survey } = this.#target;
     const tables = new Set(tablesOf(choice).map(tableText));
     const obstacles = survey.tables.flatMap((table) =>
@@ -254,10 +287,23 @@ export class Setup {
     if (steps.some((step) => step.by === null && hasPassword(step))) this.beforeNewRole?.();
     await this.#run(steps, settings.password);
     this.#notes.push(...(await server.storePlace(choice)).notes);
-    if (options.deadLetters !== undefined && !choice.deadLetters)
-      this.#notes.push(
-        `The SQL store of ${choice.name} is not in Strandline's own schema, so its grants are left to you.`,
-      );
+  }
+
+  /** For a store whose schema the plan does not grant. If its user cannot create the missing tables there, they are created for it. */
+  async #createStore({ name, store, pipeline: { deadLetters } }: Configured): Promise<void> {
+    if (store?.isBeside !== true || deadLetters === null) {
+      this.#notes.push(`The SQL store of ${name} has another address, so its grants are left to you.`);
+      return;
+    }
+    // The checks report a store that cannot be asked.
+    const findings = await deadLetters.diagnose().catch(() => []);
+    if (!findings.some(({ result, check }) => result === 'fail' && check.endsWith('-tables'))) return;
+    const report = await deadLetters.migrate({ apply: false }).catch(() => null);
+    // Existing tables are not altered, because older processes may be using them.
+    const scripts = (report?.groups ?? []).flatMap(({ from, sql }) =>
+      from === null ? sql.split(/(?<=;)\n/) : [],
+    );
+    await this.#runOrList(withoutRepeats(scripts.map((text) => statement(text, STORE_WHY))), false);
   }
 
   /** The stores are asked whether the pipeline has run only if the answer can spare a manual step. */
@@ -271,15 +317,13 @@ export class Setup {
     return hasRun ? server.missing({ ...choice, hasRun }) : steps;
   }
 
-  /** Beside other manual steps, the grants that this user cannot give become manual steps too, so that one report lists them all. */
-  async #grantInboxes(inboxes: readonly InboxNeeds[]): Promise<void> {
-    const steps = inboxSteps(inboxes);
-    const wasApplied = this.isApplied;
+  /** Unless `mustRun`, the statements that this user cannot run become manual steps, so that one report lists them all. */
+  async #runOrList(steps: readonly Step[], mustRun: boolean): Promise<void> {
     await this.#run(steps, null).catch(async (error: unknown) => {
-      if (wasApplied || !(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
+      if (mustRun || !(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
       const left = steps.filter(({ text }) => !this.#steps.has(text));
       await this.#run(
-        left.map((step) => ({ ...step, by: INBOX_BY })),
+        left.map((step) => ({ ...step, by: TABLE_BY })),
         null,
       );
     });

@@ -76,8 +76,11 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
     saved,
     await withReserved(config, saved, await checkpoints.load(name)),
   );
-  const wasReset = saved === null && owner !== null && (await config.offsets.replaced(name)) !== null;
-  if (wasReset) return withFormer(config, { saved, owner, offset: null, behind: null, server: null });
+  const isGone = saved === null && (owner !== null || (await config.environment?.hasPlainName()) === true);
+  const nowhere = { saved, owner, offset: null, server: null };
+  if (isGone && (await config.offsets.replaced(name)) !== null)
+    return withFormer(config, { ...nowhere, behind: null });
+  if (isGone && owner === null) return { ...nowhere, behind: 'offset store' };
   const progress = await unlessForked(config, progressOf(saved, owner));
   const resumed = resumingOn(saved && (await serverFor(config, saved)), progress);
   return withFormer(config, await unlessUndone(config, resumed));

@@ -79,6 +79,11 @@ interface Environment {
   readonly sharedOffsets: OffsetStore;
   /** Stores the offset's name, as the first write to the offset store would. A slot that is older than the name would be a sign of a lost SQL store. */
   readonly settleName: () => Promise<void>;
+  /** A new pipeline never gets a name without a scope, so this one has run. */
+  readonly hasPlainName: () => Promise<boolean>;
+  /** It has run with the plain name in an earlier release, and must not start before `keepPlainName`. */
+  readonly awaitsSetup: () => Promise<boolean>;
+  readonly keepPlainName: () => Promise<void>;
   /** The name with its present scope, which `offsets` accepts even after the SQL store has forgotten that. */
   readonly pinnedName: (name: string) => Promise<string>;
   /** To be called when the pipeline's rows in the SQL store have been deleted. */

@@ -21,7 +21,7 @@ import { listOffsets, type Listing } from './listing.js';
 import { OffsetNames } from './offset-names.js';
 import { isFromElsewhere } from './same-image.js';
 import { ScopeRecord } from './scope-record.js';
-import { hasRandomPart, joinName, SEPARATOR } from './scope.js';
+import { hasRandomPart, joinName, PLAIN, SEPARATOR } from './scope.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
 
 interface Parts extends Pick<PipelineConfig, 'environment'> {
@@ -89,6 +89,10 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       sharedOffsets: parts.offsets,
       formerOffsets: async () => findFormerOffsets(pipeline, await list(), deadLetters.checkpoints, witness),
       settleName: () => names.settle(),
+      hasPlainName: async () => (await names.scope(pipeline)) === PLAIN,
+      // `setup` is only for a pipeline that reads a table.
+      awaitsSetup: async () => database.settings().tables.length > 0 && names.awaitsSetup(),
+      keepPlainName: () => names.keepPlain(),
       pinnedName: async (name) =>
         name.includes(SEPARATOR) ? name : name + SEPARATOR + (await names.scope(name)),
       forgetName: () => {

@@ -6,9 +6,9 @@ import {
   type RegisteredPipeline,
   type StoredCheckpoint,
 } from '@strandline/core';
-import { isOfReplay, SCOPE_FIELD } from '../support/progress.js';
+import { isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
 import { readEvidence, type Evidence, type Witness } from './evidence.js';
-import { recognized } from './same-image.js';
+import { isFromElsewhere, recognized } from './same-image.js';
 import type { ScopeRecord } from './scope-record.js';
 import {
   derivedPartOf,
@@ -29,11 +29,12 @@ import {
  *    pipeline began before names had scopes, or without the option `defaults` of 0.6.0 and 0.7.0, and keeps the plain name.
  * 2. The SQL store has a `ScopeRecord` for this database.
  * 3. The offset store has an offset of this database: the SQL store is new or lost. The identity is not enough for that
- *    (see `same-image.ts`).
+ *    (see `same-image.ts`). If it has none, the server may show that the pipeline has run under the plain name.
  * 4. The scope is derived from the names of the database and its server. It also gets a random part.
  *
  * A scope by rule 3 or 4 is provisional: each use asks the SQL store again, and the first write stores it as the record. If two processes
- * start together, the one that stores it second takes the other's.
+ * start together, the one that stores it second takes the other's. Only `setup` stores a plain name, and a start waits for that: the
+ * pipeline is getting a history or its first SQL store, and a process that has no such store may still be running.
  *
  * A dump of production has production's checkpoint, but is another database. It gets a scope by rule 4, which has no offset. That
  * is no first start: the checkpoint stands in for a lost offset, and the source refuses it as another database's.
@@ -49,7 +50,7 @@ interface Stores {
 
 type Listing = readonly RegisteredPipeline[];
 
-/** The names under which one environment keeps its pipelines and replays in the offset store. Only `settle` writes. */
+/** The names under which one environment keeps its pipelines and replays in the offset store. Only `settle` and `keepPlain` write. */
 export class OffsetNames {
   readonly #pipeline: string;
   readonly #stores: Stores;
@@ -96,11 +97,11 @@ export class OffsetNames {
     return this.#settled.has(name);
   }
 
-  /** Stores this pipeline's scope, if it is provisional. */
+  /** Stores this pipeline's scope, if it is provisional and not plain. */
   async settle(): Promise<void> {
     const name = this.#pipeline;
     const scope = await this.scope(name);
-    if (this.#settled.has(name)) return;
+    if (this.#settled.has(name) || scope === PLAIN) return;
     const isNew = hasRandomPart(scope) && (this.#found.get(name) ?? null) === null;
     try {
       this.#settled.set(name, await this.#stores.record.add(name, await this.#derived(), scope));
@@ -108,6 +109,22 @@ export class OffsetNames {
       // `offsets set` works without the store's tables. Any scope but a new random one can be found again.
       if (isNew || isTransient(error)) throw error;
     }
+  }
+
+  /** Whether this pipeline has a plain name that neither a checkpoint nor `keepPlain` has recorded. */
+  async awaitsSetup(): Promise<boolean> {
+    const [name, { offsets, checkpoints, record }] = [this.#pipeline, this.#stores];
+    if (!record.isAtomic || (await this.scope(name)) !== PLAIN) return false;
+    // The offset is read first. It names a checkpoint that is missing only if the store is lost, which no set-up mends.
+    const { checkpoint: named } = recordsOf((await offsets.load(name))?.identity ?? {});
+    const checkpoint = (await checkpoints?.load(name, 'any server'))?.checkpoint;
+    if (checkpoint ? SCOPE_FIELD in checkpoint.identity : named !== undefined) return false;
+    return (await record.read(name, await this.#derived())) === null;
+  }
+
+  async keepPlain(): Promise<void> {
+    await this.#stores.record.replace(this.#pipeline, await this.#derived(), PLAIN);
+    this.#settled.set(this.#pipeline, PLAIN);
   }
 
   /**
@@ -190,12 +207,22 @@ export class OffsetNames {
     for (const [scope, offset] of saved) {
       const evidence =
         offset && (isOwn || !isOfReplay(offset.identity)) && (await readEvidence(witness, offset));
-      if (evidence) found.push({ scope, evidence });
+      // A disk snapshot has the slot too, and an idle owner of a plain name does not show that it is running.
+      if (evidence && (scope !== PLAIN || !isFromElsewhere(evidence))) found.push({ scope, evidence });
     }
     const best = recognized(found)?.scope ?? null;
+    if (best === null && isOwn && plain === null) return (await this.#hasLostPlain()) ? PLAIN : null;
     if (best !== null || isOwn || plain === null) return best;
     // The plain name is another database's, and it may be the one that this pipeline's scope would give.
     return hasRandomPart(await this.scope(this.#pipeline)) ? null : derived;
+  }
+
+  /** A dump of another database can have the same sign, but then has its SQL store too. */
+  async #hasLostPlain(): Promise<boolean> {
+    const [name, { checkpoints, witness }] = [this.#pipeline, this.#stores];
+    const database = await witness.identify();
+    if ((await database.showsStart?.(name).catch(unlessTransient)) !== true) return false;
+    return ((await checkpoints?.load(name, 'any server')) ?? null) === null;
   }
 
   /** A reset leaves only the offset that it has replaced. */

@@ -35,6 +35,11 @@ export class ScopeRecord {
     return (await this.#note(pipeline, derived)) ?? this.add(pipeline, derived, scope);
   }
 
+  async replace(pipeline: string, derived: string, scope: string): Promise<void> {
+    await this.#lists?.prepare();
+    await this.#lists?.setNote(pipeline, listOf(derived), scope);
+  }
+
   async #note(pipeline: string, derived: string): Promise<string | null> {
     return (await this.#lists?.notes(pipeline))?.get(listOf(derived)) ?? null;
   }

@@ -185,8 +185,8 @@ export interface LastOwner extends Owner {
 export interface FormerDatabase {
   /** The stored name of its offset. */
   readonly offsetName: string;
-  /** The steps that bring its SQL store here. */
-  readonly storeAlong: Remedy;
+  /** The steps that bring its SQL store here. Null if it has run without one, under the plain name. */
+  readonly storeAlong: Remedy | null;
   /** The other pipelines whose checkpoint in the SQL store is this database's own. Empty if the offset is this database's too. */
   readonly neighbours: readonly { readonly runsInBoth: boolean; readonly beganEmpty: boolean }[];
 }

@@ -1,6 +1,7 @@
 import { databaseOf, StrandlineError } from '@strandline/core';
 import { bringStoreAlong } from '../checkpoint/store-along.js';
 import type { PipelineConfig } from '../config/config.js';
+import { recordsOf } from '../support/progress.js';
 import type { FormerDatabase } from './facts.js';
 import type { Readers } from './judge.js';
 import { configFacts } from './read-stores.js';
@@ -33,13 +34,17 @@ export function firstStartReaders(
         const neighbours = [];
         for (const { pipeline, runsInBoth } of former.neighbours)
           neighbours.push({ runsInBoth, beganEmpty: await beganEmpty(pipeline) });
+        const offsetName = former.pipeline.replace(/\/$/, '');
+        const hadNoStore = offsetName === name && recordsOf(former.offset.identity).checkpoint === undefined;
         found.push({
-          offsetName: former.pipeline.replace(/\/$/, ''),
-          storeAlong: bringStoreAlong(
-            config,
-            former.offset.identity,
-            former.neighbours.map(({ pipeline }) => pipeline),
-          ),
+          offsetName,
+          storeAlong: hadNoStore
+            ? null
+            : bringStoreAlong(
+                config,
+                former.offset.identity,
+                former.neighbours.map(({ pipeline }) => pipeline),
+              ),
           neighbours,
         });
       }

@@ -1,9 +1,11 @@
 import {
   advise,
   asSentence,
+  COPY,
   gapRemedy,
   joined,
   question,
+  resetting,
   strandline,
   type GapWays,
   type Remedy,
@@ -41,12 +43,13 @@ export function setOffset(position: string): Remedy {
 /** The steps for a lost offset. */
 export const DELIVER_BINLOG = advise`run ${setOffset('earliest')}, which delivers everything in the binlog again.`;
 
-export function afterLostOffset(): Remedy {
+export function afterLostOffset(pipeline: string): Remedy {
   return question(
     'Is the offset lost, or in another Redis or directory?',
     ['it is in another one', 'go back to that one.'],
     ['it is lost, and the binlog has every unhandled event', DELIVER_BINLOG],
     ['it is lost, and the binlog was purged or a start snapshot had not finished', SNAPSHOT],
+    [COPY, resetting(pipeline)],
   );
 }
 

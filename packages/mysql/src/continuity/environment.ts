@@ -4,9 +4,11 @@ import { DATABASE_PLACE, MYSQL_START_TIME, type MysqlClient } from '@strandline/
 import { listMatching } from '../catalog/definitions.js';
 import { LogFiles } from '../catalog/log-files.js';
 import { readFacts, readLogin } from '../catalog/server.js';
+import { databaseAnchor } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
+import { StartRecord } from './start-record.js';
 import { sharesHistory, isHidden } from './whose-offset.js';
 import { compareFiles, parseLogPosition } from '../position/position.js';
 
@@ -43,6 +45,12 @@ export async function identifyDatabase(
       });
     },
     traceOf: (saved) => inSession((sql) => readTrace(sql, facts.server, saved)),
+    showsStart: async (pipeline) =>
+      name !== '' &&
+      inSession(async (sql) => {
+        const anchor = outbox === null ? databaseAnchor(name) : { ...tableNameOf(outbox), schema: name };
+        return (await (await StartRecord.find(sql, anchor, pipeline)).startedAt()) !== null;
+      }),
   };
 }
 

@@ -137,6 +137,6 @@ export function offsetLost(pipeline: string, startedAt: string): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_MISSING',
     `The pipeline ${pipeline} first started at ${startedAt}, but the offset store has no offset for it.`,
-    afterLostOffset(),
+    afterLostOffset(pipeline),
   );
 }

@@ -95,7 +95,7 @@ export function offsetLostAfterRun(pipeline: string): Error {
   return new MysqlSourceError(
     'MYSQL_OFFSET_MISSING',
     `The SQL store shows that the pipeline ${pipeline} has run, but the offset store has no offset for it.`,
-    afterLostOffset(),
+    afterLostOffset(pipeline),
   );
 }
 

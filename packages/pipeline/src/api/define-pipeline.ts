@@ -19,6 +19,7 @@ import {
 } from '@strandline/delivery';
 import {
   checkFirstStart,
+  keepPlainName,
   countUnread,
   erase,
   OnGap,
@@ -213,6 +214,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         otherServer: () => findOtherServer(config, context.signal),
         startRefusal: (signal, hasFailed) => adviseNextStart(config, signal, hasFailed),
         checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),
+        keepPlainName: (isConfirmed) => keepPlainName(config, isConfirmed),
         rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),
       }

@@ -5,7 +5,7 @@ import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
 import { inspectServer, readServer } from '../catalog/server.js';
 import { readSlots } from '../catalog/slot.js';
-import { serverNameOf } from '../config/config.js';
+import { serverNameOf, type PostgresConfig } from '../config/config.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession, type Connector } from '../connection/connection.js';
 import { formatLsn } from '../position/lsn.js';
@@ -13,7 +13,11 @@ import { formatLsn } from '../position/lsn.js';
 const NAME_LIMIT = 63;
 
 /** `SourceDatabase.identify`. Standbys share the system identifier, so a failover changes nothing. */
-export async function identifyDatabase(connector: Connector, sql: pg.Client): Promise<IdentifiedDatabase> {
+export async function identifyDatabase(
+  connector: Connector,
+  sql: pg.Client,
+  { slot }: PostgresConfig,
+): Promise<IdentifiedDatabase> {
   const { name, place, user } = await selectRow<{ name: string; place: string; user: string }>(
     sql,
     `select current_database() as name, ${DATABASE_PLACE.postgres} as place, session_user as user`,
@@ -28,6 +32,12 @@ export async function identifyDatabase(connector: Connector, sql: pg.Client): Pr
     relate: ({ identity: { database, system } }) =>
       Promise.resolve(database !== name ? 'other' : system === server ? 'same' : 'former'),
     traceOf: (saved) => withSession(connector, (session) => readTrace(connector, session, saved)),
+    // An administrator may have created a named slot for a new pipeline. Its first start resumes there too.
+    showsStart: async (pipeline) =>
+      slot === null &&
+      (await withSession(connector, readSlots)).some(
+        (one) => one.name === serverNameOf(pipeline) && one.isInThisDatabase,
+      ),
   };
 }
 

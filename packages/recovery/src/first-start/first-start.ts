@@ -14,6 +14,7 @@ import { listsOf } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';
 import { planFirstStart } from '../start-from/first-start.js';
 import { checkBeginning, checkFirstClaim, checkLineAgain, lineToFollow } from './checks.js';
+import { requireSetup } from './plain-name.js';
 import { planRowsSinceSetup } from './rows-since-setup.js';
 import { adviseSetup } from './setup-advice.js';
 
@@ -63,8 +64,8 @@ export class FirstStart {
   }
 
   /** Takes the progress that the source has loaded, just before the offset is claimed. */
-  claiming({ offset, owner }: SavedProgress): void {
-    this.#isFirst ||= offset === null && owner === null;
+  claiming({ offset, owner, behind }: SavedProgress): void {
+    this.#isFirst ||= offset === null && owner === null && behind === null;
   }
 
   /**
@@ -88,6 +89,7 @@ export class FirstStart {
     // The result is unused. Loading asks the source for the offset's name, and if the URL is wrong, the source's error
     // says more than the SQL store's would.
     await offsets.load(name);
+    await requireSetup(config);
     const loadOwner = async (): Promise<SavedProgress['owner']> =>
       (await checkpointsOf(config)?.load(name)) ?? null;
     const owner = await loadOwner();
@@ -103,6 +105,7 @@ export class FirstStart {
     const opening = this.#opening;
     if (owner === null) await checkFirstClaim(config, opening).catch(unlessBegun);
     const hasOffset = (await requireProgress(config)).offset !== null;
+    if ((await config.environment?.hasPlainName()) === true) return;
     await lists.prepare();
     const ledger = await Ledger.read(lists, name);
     this.#isPlanned = lineToFollow(config, ledger, database) !== null;

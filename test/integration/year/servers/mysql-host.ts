@@ -125,7 +125,8 @@ export class MysqlHost extends DatabaseHost {
     return MysqlHost.#startEmpty(this.kind, this.#settings, { port: this.port, password: this.#password });
   }
 
-  async failOver(address: Address, meanwhile: () => Promise<void>): Promise<DatabaseHost> {
+  /** Starts a replica from a backup. */
+  async startReplica(): Promise<MysqlHost> {
     const restore = async (data: string): Promise<void> => {
       await this.#snapshot(data);
       await rm(`${data}/auto.cnf`, { force: true }); // MySQL's server_uuid
@@ -134,6 +135,16 @@ export class MysqlHost extends DatabaseHost {
     const replica = await this.#startFrom(restore, { settings: id });
     try {
       await follow(replica.#server, this.#server);
+      return replica;
+    } catch (error) {
+      await replica[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  async failOver(address: Address, meanwhile: () => Promise<void>): Promise<DatabaseHost> {
+    const replica = await this.startReplica();
+    try {
       await meanwhile();
       await promote(replica.#server, this.#server);
       await this[Symbol.asyncDispose]();

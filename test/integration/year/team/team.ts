@@ -8,7 +8,7 @@ import type { DatabaseHost, HostOptions } from '../servers/database-host.js';
 import { startHost } from '../servers/start-host.js';
 import { migrate } from './application.js';
 import { Environment, type Shared } from './environment.js';
-import type { Release, Releases } from './releases.js';
+import type { Release, Releases } from '../../shared/releases.js';
 import { Repository } from './repository.js';
 import type { Transcript } from './transcript.js';
 

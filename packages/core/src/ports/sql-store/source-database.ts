@@ -103,6 +103,8 @@ export interface IdentifiedDatabase {
   relate(saved: OffsetSeed): Promise<'same' | 'former' | 'other'>;
   /** Servers from one machine image all call a position `same`. This says what else the server knows of it. */
   traceOf?(saved: OffsetSeed): Promise<ServerTrace>;
+  /** Whether the database has what a pipeline without a SQL store left there: the slot of its plain name, or its start record. */
+  showsStart?(pipeline: string): Promise<boolean>;
 }
 
 export interface ServerTrace {

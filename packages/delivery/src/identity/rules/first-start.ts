@@ -45,18 +45,21 @@ export function formerDatabase(_intent: Intent, facts: Facts): Objection | null 
   if (former === undefined) return null;
   const { pipeline, offsetStore } = facts.config;
   const problem = `This database has no record of the pipeline ${pipeline}, but may have replaced the one whose offset is ${former.offsetName} in ${offsetStore}.`;
+  const same = advise`run ${strandline('setup', '--same-environment')}, ${AS_ADMINISTRATOR}.`;
   if (facts.isConfirmedNew)
     return {
       refuses: false,
       problem: `${problem} Starting as a new environment.`,
-      ...advise`Only if the pipeline's database has moved here, stop the pipeline and ${former.storeAlong}`,
+      ...advise`Only if the pipeline's database has moved here, stop the pipeline and ${former.storeAlong ?? 'go back to the release that it ran with.'}`,
     };
   return {
     refuses: true,
     problem: `${problem} A first start would skip the undelivered rows.`,
     ...question(
       "Has the pipeline's database moved here, or is this another environment?",
-      [MOVED_HERE, former.storeAlong],
+      former.storeAlong === null
+        ? ['this is its database, on any server and at any address', same]
+        : [MOVED_HERE, former.storeAlong],
       [
         'this is another environment',
         advise`run ${strandline('setup', '--new-environment')}, ${AS_ADMINISTRATOR}. It discards nothing.`,

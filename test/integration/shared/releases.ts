@@ -1,14 +1,14 @@
 import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import path from 'node:path';
-import { exclusively } from '../../../../infra/servers/src/process/exclusive.ts';
-import { Project, root } from '../../packaging/package/project.js';
-import { copyInstallation } from '../../packaging/package/tarballs.js';
+import { exclusively } from '../../../infra/servers/src/process/exclusive.ts';
+import { Project, root } from '../packaging/package/project.js';
+import { copyInstallation } from '../packaging/package/tarballs.js';
 
 export type Release = 'current' | '0.7.0';
 
 const COMMIT_OF_0_7_0 = '3493b3be';
 
-/** Installs each release from its tarballs when a team first needs it. All teams of a run share the installation. */
+/** Installs each release from its tarballs when a test first needs it. The tests of a file share the installation. */
 export class Releases implements AsyncDisposable {
   readonly #projects: Project[] = [];
   readonly #modules = new Map<Release, Promise<string>>();
