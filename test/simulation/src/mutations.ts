@@ -1251,13 +1251,13 @@ const environments: readonly Mutation[] = [
     becomes: "''",
   },
   {
-    name: 'any database adopts an offset from before defaults',
-    file: 'delivery/environment/offset-names.js',
-    line: "(await (await witness.identify()).relate(plain)) === 'same'",
+    name: 'a pipeline with a plain name starts without a set-up',
+    file: 'recovery/first-start/plain-name.js',
+    line: '(await environment?.awaitsSetup()) !== true',
     becomes: 'true',
   },
   {
-    name: 'no database adopts an offset from before defaults',
+    name: 'no database keeps a plain name',
     file: 'delivery/environment/offset-names.js',
     line: 'identity[SCOPE_FIELD] ?? PLAIN',
     becomes: "identity[SCOPE_FIELD] ?? 'new'",
@@ -1334,7 +1334,7 @@ const copies: readonly Mutation[] = [
   {
     name: 'a refused copy takes the offset while production is deployed',
     file: 'delivery/identity/rules/physical-copy.js',
-    line: 'config.isGuarded && facts.wasRefused',
+    line: 'facts.wasRefused',
     becomes: 'false',
   },
   {

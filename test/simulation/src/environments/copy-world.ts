@@ -225,7 +225,7 @@ export class CopyWorld {
         ...request,
         claim: (seed, server) => request.claim(seed, { ...server, ...{ [SOURCE_SERVER]: runningServer } }),
       });
-    const options = { defaults: '0.7', source, database: { address, runningServer } } as const;
+    const options = { source, database: { address, runningServer } } as const;
     return { process, pipeline: site.define(process, this.#offsetsOf(process, site), options) };
   }
 

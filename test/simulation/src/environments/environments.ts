@@ -3,7 +3,7 @@ import { Simulation } from '../simulation.js';
 import { environmentScenarioOf, type EnvironmentScenario } from './scenario.js';
 import { EnvironmentWorld } from './world.js';
 
-/** The names and the first start of a pipeline with `defaults`, in two databases that share an offset store. */
+/** The names and the first start of a pipeline, in two databases that share an offset store. */
 export const environments = new Simulation<EnvironmentScenario>({
   runs: { default: 2_000, mutant: 300 },
   found: [

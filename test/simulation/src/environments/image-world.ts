@@ -1,6 +1,5 @@
 /*
- * The two servers are sometimes behind one address, and their processes switch between the sets of defaults. At the end each loses its
- * SQL store.
+ * The two servers are sometimes behind one address. At the end each loses its SQL store.
  */
 import { StrandlineError, type OffsetStore, type ServerTrace, type SourceDatabase } from '@strandline/core';
 import { recordSetup, type Pipeline } from '@strandline/pipeline';
@@ -10,19 +9,18 @@ import { PIPELINE } from '../recovery/oracle.js';
 import type { Link, Process } from '../recovery/process.js';
 import { CONFIGURED, Site } from './site.js';
 
-/** `deploy` switches the set of defaults for one process. `restart` is one of the database server. */
+/** `restart` is one of the database server. */
 export interface ImageStep {
   readonly at: number;
   readonly site: number;
-  readonly kind: 'write' | 'crash' | 'deploy' | 'restart' | 'bookmark';
+  readonly kind: 'write' | 'crash' | 'restart' | 'bookmark';
 }
 
-/** Production is site 0. Staging has '0.7' until it has handled a row. */
+/** Production is site 0. */
 export interface ImageScenario {
   readonly seed: number;
   readonly log: 'slot' | 'binlog';
   readonly sameAddress: boolean;
-  readonly production: '0.6' | '0.7';
   readonly starts: readonly number[];
   readonly steps: readonly ImageStep[];
 }
@@ -32,7 +30,6 @@ interface Environment {
   readonly running: Set<Process>;
   /** The names that it has written in the offset store. */
   readonly names: Set<string>;
-  defaults: '0.6' | '0.7';
   restarts: number;
   isOver: boolean;
 }
@@ -61,7 +58,7 @@ export class ImageWorld {
   #error: Error | null = null;
 
   constructor(scenario: ImageScenario, trace?: (line: string) => void) {
-    const environmentOf = (number: number, defaults: Environment['defaults']): Environment => {
+    const environmentOf = (number: number): Environment => {
       const site = new Site(
         this.clock,
         { ...scenario, sameName: true, hasOlder: false, steps: [] },
@@ -69,11 +66,11 @@ export class ImageWorld {
         trace,
       );
       site.database.system = 1;
-      return { site, defaults, running: new Set(), names: new Set(), restarts: 0, isOver: false };
+      return { site, running: new Set(), names: new Set(), restarts: 0, isOver: false };
     };
-    const production = environmentOf(0, scenario.production);
+    const production = environmentOf(0);
     this.#scenario = scenario;
-    this.#environments = [production, environmentOf(1, '0.7')];
+    this.#environments = [production, environmentOf(1)];
     this.chance = production.site.chance;
   }
 
@@ -152,8 +149,6 @@ export class ImageWorld {
       );
     } else {
       if (kind === 'restart') environment.restarts += 1;
-      if (kind === 'deploy' && (site.number === 0 || site.handled.length > 0))
-        environment.defaults = environment.defaults === '0.6' ? '0.7' : '0.6';
       for (const process of [...running].slice(0, kind === 'restart' ? 2 : 1))
         this.#kill(process, environment);
     }
@@ -179,10 +174,10 @@ export class ImageWorld {
   }
 
   #client(environment: Environment, name: string): { process: Process; pipeline: Pipeline } {
-    const { site, defaults } = environment;
+    const { site } = environment;
     const process = site.newProcess(name);
     const [offsets, server] = [this.#offsetsOf(process, environment), this.#serverOf(process, environment)];
-    return { process, pipeline: site.define(process, offsets, { defaults, database: server }) };
+    return { process, pipeline: site.define(process, offsets, { database: server }) };
   }
 
   #serverOf(process: Process, environment: Environment): Partial<SourceDatabase> {

@@ -10,8 +10,7 @@ function imageScenarioOf(seed: number): ImageScenario {
     const site = random.between(0, 1);
     const kind = random.weighted<ImageStep['kind']>({
       write: 8,
-      crash: 4,
-      deploy: 3,
+      crash: 7,
       restart: 1,
       bookmark: 1,
     });
@@ -22,7 +21,7 @@ function imageScenarioOf(seed: number): ImageScenario {
   const log = random.pick(['slot', 'binlog'] as const);
   // Only a slot tells two servers behind one address apart.
   const sameAddress = log === 'slot' && random.chance(0.5);
-  return { seed, log, sameAddress, production: random.pick(['0.6', '0.7']), starts, steps };
+  return { seed, log, sameAddress, starts, steps };
 }
 
 /** The offsets' names of two environments whose servers come from one machine image. */

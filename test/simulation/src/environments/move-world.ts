@@ -24,7 +24,6 @@ export interface Move {
 export interface MoveScenario {
   readonly seed: number;
   readonly log: 'slot' | 'binlog';
-  readonly defaults: '0.6' | '0.7';
   readonly moves: readonly Move[];
 }
 

@@ -17,10 +17,10 @@ export function moveScenarioOf(seed: number): MoveScenario {
     meanwhile: keys(2),
     crashes: Array.from({ length: random.between(0, 3) }, () => random.between(0, 400)),
   }));
-  return { seed, log: random.pick(['slot', 'binlog']), defaults: random.pick(['0.6', '0.7']), moves };
+  return { seed, log: random.pick(['slot', 'binlog']), moves };
 }
 
-/** A pipeline with `defaults` whose database moves, and so gets another name in the offset store. */
+/** A pipeline whose database moves, and so gets another name in the offset store. */
 export const moves = new Simulation<MoveScenario>({
   runs: { default: 1_000, mutant: 300 },
   found: [],

@@ -1,6 +1,6 @@
 import { Random } from '@strandline/test-kit/random';
 
-/** A step at one database. `deploy` adds or removes `defaults` for the processes that start afterwards. */
+/** A step at one database. With `hasOlder`, `deploy` switches the release of the processes that start afterwards. */
 export interface Step {
   readonly at: number;
   readonly site: number;
@@ -14,7 +14,7 @@ export interface EnvironmentScenario {
   readonly log: 'slot' | 'binlog';
   /** The databases have one name, on different servers. */
   readonly sameName: boolean;
-  /** The first database had its pipeline before the config had `defaults`. */
+  /** The first database's pipeline begins as one of 0.7.0 with only `deadLetters`, whose offset has the plain name. */
   readonly hasOlder: boolean;
   /** For each database, when its two processes first start. Its set-up is at 0. */
   readonly starts: readonly number[];

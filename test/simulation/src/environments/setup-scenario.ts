@@ -20,7 +20,7 @@ export interface SetupStep {
   readonly key: string;
 }
 
-/** A pipeline with `defaults: '0.7'` is set up in a database that is in use, and then started. */
+/** A pipeline is set up in a database that is in use, and then started. */
 export interface SetupScenario {
   readonly seed: number;
   readonly log: 'slot' | 'binlog';

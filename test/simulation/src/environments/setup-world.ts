@@ -225,7 +225,7 @@ export class SetupWorld {
     if (this.#running.delete(process)) this.#startAfter(RESTART);
   }
 
-  /** The site's pipeline under `'0.7'`, with an outbox whose rows have dates. */
+  /** The site's pipeline, with an outbox whose rows have dates. */
   #define(site: Site, process: Process): Pipeline {
     const offsets = process.remote(RELIABLE, (): OffsetStore => this.#offsets.store);
     const options = internalsOf(site.define(process, offsets))?.options as PipelineOptions & {
@@ -246,6 +246,6 @@ export class SetupWorld {
         get: (_, name): unknown => (name === 'dates' ? dates : Reflect.get(outbox, name)),
       });
     };
-    return definePipeline({ ...options, defaults: '0.7' });
+    return definePipeline(options);
   }
 }

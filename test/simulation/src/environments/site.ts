@@ -26,7 +26,6 @@ export const CONFIGURED: Pick<SourceDatabase, 'kind' | 'settings'> = {
 };
 
 interface SiteOptions {
-  readonly defaults?: '0.6' | '0.7';
   readonly source?: RecoverySource;
   readonly database?: Partial<SourceDatabase>;
 }
@@ -37,7 +36,8 @@ const RELIABLE = { code: 'LETTERS_UNAVAILABLE', failing: (): number => 0 };
 export class Site extends World {
   /** The numbers of the rows that the handler was given, in order. */
   readonly handled: number[] = [];
-  hasDefaults = true;
+  /** Its next process knows no environment, like one of 0.7.0 without the option `defaults`. */
+  isEarlierRelease = false;
   hadEarlyGap = false;
   hasStopped = false;
   readonly #name: string;
@@ -60,12 +60,12 @@ export class Site extends World {
     const store = this.store.store({ state: true });
     const deadLetters = process.remote(RELIABLE, () => store);
     const database = { ...this.#sourceDatabase(process), ...options.database, store: () => deadLetters };
+    const source = options.source ?? new RecoverySource(this, process);
     return definePipeline({
       name: PIPELINE,
-      ...(this.hasDefaults ? {} : { deadLetters, history: {} }),
-      source: Object.assign(options.source ?? new RecoverySource(this, process), {
-        [SOURCE_DATABASE]: database,
-      }),
+      ...(this.isEarlierRelease
+        ? { source, deadLetters }
+        : { source: Object.assign(source, { [SOURCE_DATABASE]: database }) }),
       offsets,
       onGap: 'repair',
       log: this.loggerOf(process),

@@ -1,9 +1,9 @@
 /*
- * Two databases run one config with `defaults`, and share an offset store. Crashes, failovers, lost logs, lost offsets and deploys
- * that add or remove the option cluster around the first start. Only a log that is lost before the first delivery may stop a pipeline.
+ * Two databases run one config, and share an offset store. Crashes, failovers, lost logs, lost offsets and deploys that upgrade a
+ * pipeline or take that back cluster around the first start. Only a log that is lost before the first delivery may stop a pipeline.
  */
 import { StrandlineError, type OffsetStore } from '@strandline/core';
-import { recordSetup, type Pipeline } from '@strandline/pipeline';
+import { internalsOf, recordSetup, type Pipeline } from '@strandline/pipeline';
 import { Clock } from '../clock.js';
 import { exempt } from '../exemptions.js';
 import { OffsetServer } from '../recovery/offset-server.js';
@@ -21,7 +21,8 @@ const PATIENCE = 60_000;
  * Runs an owner and a standby at each site. It sees only handler calls, writes to the offset store, errors and `verify`, and checks:
  *
  * - Every row since a site's set-up is handled there, and a key never skips a row.
- * - No name in the offset store is written by two sites, and a pipeline that is older than its `defaults` keeps its name.
+ * - No name in the offset store is written by two sites, and an older pipeline keeps its plain name.
+ * - An upgraded process of that pipeline starts only after a set-up, which the operator runs when a start asks for it.
  * - No process stops for good, and `verify` ends with `complete`.
  */
 export class EnvironmentWorld {
@@ -33,6 +34,7 @@ export class EnvironmentWorld {
   readonly #offsets = new OffsetServer();
   readonly #writers = new Map<string, Site>();
   readonly #running = new Map<Process, Site>();
+  #isSetUp = false;
   #error: Error | null = null;
 
   constructor(scenario: EnvironmentScenario, trace?: (line: string) => void) {
@@ -63,13 +65,13 @@ export class EnvironmentWorld {
 
   async #run(site: Site): Promise<void> {
     const { starts, steps } = this.#scenario;
-    site.hasDefaults = !this.#isOlder(site);
-    if (site.hasDefaults)
+    site.isEarlierRelease = this.#isOlder(site);
+    if (!site.isEarlierRelease)
       await recordSetup(site.store.store({ state: true }), PIPELINE, CONFIGURED, {
         wasEmpty: true,
         wasReset: false,
       });
-    const start = site.hasDefaults ? FIRST_START + (starts[site.number] ?? 0) : 0;
+    const start = site.isEarlierRelease ? 0 : FIRST_START + (starts[site.number] ?? 0);
     for (const delay of [start, start + 30 * this.chance()]) this.#startAfter(delay, site);
     for (const step of steps.filter((one) => one.site === site.number))
       this.clock.after(FIRST_START + step.at, () => {
@@ -119,7 +121,7 @@ export class EnvironmentWorld {
     else if (kind === 'lose log') database.loseLog();
     else if (kind === 'lose offsets') this.#offsets.lose();
     else {
-      if (kind === 'deploy' && this.#isOlder(site)) site.hasDefaults = !site.hasDefaults;
+      if (kind === 'deploy' && this.#isOlder(site)) site.isEarlierRelease = !site.isEarlierRelease;
       if (processes[0] !== undefined) this.#kill(processes[0], site);
     }
   }
@@ -128,8 +130,16 @@ export class EnvironmentWorld {
     this.clock.after(delay, () => {
       const process = site.newProcess(`site ${String(site.number)}`);
       const pipeline = site.define(process, this.#offsetsOf(process, site));
+      const needsSetup = this.#isOlder(site) && !site.isEarlierRelease;
+      const started = (): void => {
+        if (needsSetup && !this.#isSetUp) this.fail(new Error('an upgraded process starts without a set-up'));
+      };
       const failed = (error: unknown): void => {
         if (error instanceof StrandlineError && error.transient) this.#kill(process, site);
+        else if (needsSetup && String(error).includes('is not set up for this one'))
+          void this.#setUp(site).then(() => {
+            this.#kill(process, site);
+          });
         else if (!exempt('earlyGap', site.hadEarlyGap && String(error).includes('The log no longer has')))
           this.fail(new Error(`the pipeline stops: ${String(error)}`));
         else if (String(error).includes('repair was refused')) site.hasStopped = true;
@@ -137,9 +147,15 @@ export class EnvironmentWorld {
       };
       this.#running.set(process, site);
       this.clock.answer(process, 0, () => {
-        Promise.all([pipeline.finished, pipeline.start()]).catch(failed);
+        Promise.all([pipeline.finished, pipeline.start().then(started)]).catch(failed);
       });
     });
+  }
+
+  /** If it fails, the next start asks again. */
+  async #setUp(site: Site): Promise<void> {
+    this.#isSetUp = true;
+    await site.runIn(this.#client(site), PATIENCE, async (pipeline) => internalsOf(pipeline)?.keepPlainName(false));
   }
 
   #kill(process: Process, site: Site): void {
