@@ -64,7 +64,7 @@ export type {
   VerifyReport,
 } from './verify/report.js';
 export { checkFirstStart } from './first-start/checks.js';
-export { keepPlainName } from './first-start/plain-name.js';
+export { keepPlainName, setupRefusal } from './first-start/plain-name.js';
 export { countUnread } from './repair/unread-ids.js';
 export { recordSetup, type RecordedSetup } from './first-start/setup-record.js';
 export { stopAwaiting } from './ledger/starting-line.js';

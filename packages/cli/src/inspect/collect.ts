@@ -34,6 +34,8 @@ export interface PipelineSnapshot {
   readonly otherServer?: Hazard | null;
   /** Null or absent unless the pipeline is stopped, and a start would not continue from its offset. */
   readonly refusal?: StrandlineError | null;
+  /** In its place, beside processes of an earlier release: a start of this one would ask for `setup`. */
+  readonly setupRefusal?: StrandlineError | null | undefined;
   readonly instances: QueryResult<readonly InstanceReport[]>;
   /** When an operator last changed the offset. Read only if a process has failed. */
   readonly replacedAt?: string | undefined;
@@ -93,7 +95,9 @@ export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapsho
   const isStopped = isActive === false && !isDown && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
   const hasFailed = valueOf(state.instances)?.some((one) => one.state === 'failed');
-  return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline, hasFailed) } : state;
+  if (isStopped || isLockedOut) return { ...state, refusal: await startRefusalOf(pipeline, hasFailed) };
+  if ('error' in state.offset) return state;
+  return { ...state, setupRefusal: valueOf(await query(async () => internalsOf(pipeline)?.setupRefusal())) };
 }
 
 /** The first start creates the dead-letter tables, so until then they are missing only if it could not. */

@@ -140,6 +140,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
       ),
       otherServer: snapshot.otherServer,
       refusal: snapshot.refusal,
+      setupRefusal: snapshot.setupRefusal,
     },
   });
   const isStopped = found.some(({ code }) => code === 'NO_OWNER');

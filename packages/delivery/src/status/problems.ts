@@ -69,6 +69,8 @@ export interface StoreFacts {
   readonly otherServer?: Hazard | null | undefined;
   /** The error with which a start would stop. */
   readonly refusal?: StrandlineError | null | undefined;
+  /** The same beside processes of an earlier release, until `setup`. The SQL store may not exist, so its other facts mean nothing. */
+  readonly setupRefusal?: StrandlineError | null | undefined;
   /** The latest first. */
   readonly failures: readonly (Remedied & {
     readonly process: string;
@@ -178,7 +180,12 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
 
 function* storeProblems(stores: StoreFacts): Generator<Found> {
   const { errors, failures, noOwner, former, otherServer, hasUnreadableOwner, unownedPartitions } = stores;
-  const { refusal } = stores;
+  const { refusal, setupRefusal } = stores;
+  if (setupRefusal) {
+    const message = `a start meets ${setupRefusal.code}. ${problemOf(setupRefusal)}`;
+    yield problem('FAILED', message, { action: setupRefusal, causeCode: setupRefusal.code });
+    return;
+  }
   for (const { place, error, ...remedied } of errors) {
     const [name, outages] = PLACES[place];
     // A start would meet the same fault, and its remedy is the one to follow.

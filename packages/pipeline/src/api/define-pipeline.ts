@@ -20,6 +20,7 @@ import {
 import {
   checkFirstStart,
   keepPlainName,
+  setupRefusal,
   countUnread,
   erase,
   OnGap,
@@ -214,6 +215,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         otherServer: () => findOtherServer(config, context.signal),
         startRefusal: (signal, hasFailed) => adviseNextStart(config, signal, hasFailed),
         checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),
+        setupRefusal: () => setupRefusal(config),
         keepPlainName: (isConfirmed) => keepPlainName(config, isConfirmed),
         rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),

@@ -29,6 +29,8 @@ export interface PipelineInternals {
   startRefusal(signal: AbortSignal, hasFailed?: boolean): Promise<StrandlineError | null>;
   /** Whether the next start is the first. Throws if that start would stop before it reads the rows. */
   checkFirstStart(signal: AbortSignal): Promise<boolean>;
+  /** For `status`: the error of a start, if the pipeline is of an earlier release and has yet to be set up. */
+  setupRefusal(): Promise<StrandlineError | null>;
   /** For `setup`: lets a pipeline of an earlier release start. Resolves with whether its offset has the plain name. */
   keepPlainName(isConfirmed: boolean): Promise<boolean>;
   /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. */

@@ -10,11 +10,20 @@ import { removeSetup } from '../ledger/starting-line.js';
  * process that sees neither its dead letters nor its pause.
  */
 
-export async function requireSetup({ name, source, environment }: PipelineConfig): Promise<void> {
-  if ((await environment?.awaitsSetup()) !== true) return;
+export async function requireSetup(config: PipelineConfig): Promise<void> {
+  const refusal = await setupRefusal(config);
+  if (refusal !== null) throw refusal;
+}
+
+export async function setupRefusal({
+  name,
+  source,
+  environment,
+}: PipelineConfig): Promise<PipelineError | null> {
+  if ((await environment?.awaitsSetup()) !== true) return null;
   const mayBeReplica = environment?.isStoreImplied === true && databaseOf(source)?.kind === 'mysql';
   const replica = mayBeReplica ? ' If it reads a replica, first name deadLetters on a writable server.' : '';
-  throw new PipelineError(
+  return new PipelineError(
     'PIPELINE_IDENTITY',
     `The pipeline ${name} has run with an earlier release, and is not set up for this one. Nothing was changed.`,
     advise`${RUN_SETUP}${replica} If it has run without deadLetters, then stop all of its processes before you start a new one.`,

@@ -133,7 +133,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     ['only deadLetters', { ...plain, pipeline: store(kind === 'postgres' ? "schema: 'strandline'" : '') }],
   ])('with %s, both releases take turns', async ([name, before, after]) => {
     const { shop, redis, process } = await running(host, before, after);
-    const [paused, names] = [await stall(shop), await shop.names()];
+    const [paused, names, records] = [await stall(shop), await shop.names(), await shop.inboxRecords()];
     const stuck = await effectsOf(shop, PARKED, HELD);
     if (name === 'only deadLetters') {
       await expectRefused(shop);
@@ -159,13 +159,14 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     expect(await effectsOf(shop, PARKED, HELD)).toEqual(stuck);
     await finish(shop);
     expect(await shop.names()).toEqual(names);
+    expect(await shop.inboxRecords()).toEqual(expect.arrayContaining(records));
     expect((await redis.keys()).filter((key) => !/:(offset|bookmarks)$/.test(key))).toEqual([]);
     expect(await shop.command('current', 'verify')).toContain('complete');
   });
 
   test('without a SQL store, it continues after a set-up and a stop', async () => {
     const { shop, redis, process } = await running(host, plain);
-    const [paused, names] = [await stall(shop), await shop.names()];
+    const [paused, names, records] = [await stall(shop), await shop.names(), await shop.inboxRecords()];
     const stuck = await effectsOf(shop, PARKED, HELD);
     await expectRefused(shop);
     await setUp(shop);
@@ -183,6 +184,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     expect(await effectsOf(shop, PARKED, HELD)).toEqual(stuck);
     await finish(shop);
     expect(await shop.names()).toEqual(names);
+    expect(await shop.inboxRecords()).toEqual(expect.arrayContaining(records));
     expect((await redis.keys()).filter((key) => !/:(offset|bookmarks)$/.test(key))).toEqual([]);
     expect(await shop.command('current', 'verify')).toContain('complete');
   });
@@ -192,7 +194,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     shop.variables['STRANDLINE_DATABASE_URL'] = host.adminUrl(shop.name);
     const process = await deliver(shop);
     expect(await shop.refusal()).toContain(NOT_SET_UP);
-    await shop.command('current', 'bookmarks create before');
+    await shop.command('current', 'bookmark create before');
     expect(await shop.refusal()).toContain(NOT_SET_UP);
     await setUp(shop, 'setup');
     await stop(process);
@@ -208,7 +210,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
       { source: `connection: driver, ${options}` },
     );
     const [names, setup] = [await shop.names(), `setup --url ${shop.roleUrl()}`];
-    expect(await shop.ask('current', setup)).toMatchObject({ code: 1 });
+    expect((await shop.ask('current', setup)).text).toContain('The set-up is not finished');
     expect(await shop.refusal()).toContain(NOT_SET_UP);
     const { text } = await shop.ask('current', `${setup} --json`);
     const { steps } = JSON.parse(text) as { steps: { text: string; optional?: true }[] };

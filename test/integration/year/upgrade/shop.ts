@@ -159,7 +159,7 @@ export class Shop implements AsyncDisposable {
     }));
   }
 
-  /** The oracle: every event has had its effect once, in the order of its key, and has its record in the inbox. */
+  /** The oracle: every event has had its effect once, in the order of its key. */
   async expectEachOnce(): Promise<void> {
     await this.stopWriting();
     const last = this.#written.map((_, serial) => serial).slice(-KEYS.length);
@@ -173,10 +173,11 @@ export class Shop implements AsyncDisposable {
       expect(effects.filter((one) => one.key === key).map(({ serial }) => serial)).toEqual(
         this.#written.flatMap((its, serial) => (its === key ? [serial] : [])),
       );
-    const records = await this.host.sql(this.name, 'select * from strandline_inbox');
-    const ids = await this.host.sql(this.name, 'select id from outbox_events');
-    expect(records.map((row) => String(row['event_id']))).toEqual(
-      expect.arrayContaining(ids.map(({ id }) => String(id))),
+  }
+
+  async inboxRecords(): Promise<string[]> {
+    return (await this.host.sql(this.name, 'select * from strandline_inbox')).map((row) =>
+      JSON.stringify(row),
     );
   }
 

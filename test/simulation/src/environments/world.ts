@@ -155,7 +155,9 @@ export class EnvironmentWorld {
   /** If it fails, the next start asks again. */
   async #setUp(site: Site): Promise<void> {
     this.#isSetUp = true;
-    await site.runIn(this.#client(site), PATIENCE, async (pipeline) => internalsOf(pipeline)?.keepPlainName(false));
+    await site.runIn(this.#client(site), PATIENCE, async (pipeline) =>
+      internalsOf(pipeline)?.keepPlainName(false),
+    );
   }
 
   #kill(process: Process, site: Site): void {
