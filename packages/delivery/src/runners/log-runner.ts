@@ -173,9 +173,9 @@ export class LogRunner implements Runner {
     }
     // A first start creates its slot before it saves an offset. If that save failed, the slot would hold the log for nobody.
     else await config.offsets.checkWritable?.(storedAs(config));
+    const isNewServer = await recovery.beforeOpen();
     // Only the owner must be able to write, but a standby that could never take over should say so now.
     if (!lifecycle.hasWorked) await config.sqlControls?.prepare().catch(unlessOutage);
-    const isNewServer = await recovery.beforeOpen();
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
     const claim = new OffsetClaim(config, isNewServer, guard?.approveClaim.bind(guard));
     const stream = await this.#openStream(claim).catch(async (error: unknown): Promise<undefined> => {

@@ -118,6 +118,10 @@ function storeSteps(server: SetupServer, needs: Needs, { role, deadLetters }: Ch
   const roles = storeRoles(server, needs, role);
   const sharing = sharingSteps(server, roles, owner);
   const dumping = storeDumpSteps(server, dumpRoles, roles, owner);
+  const afterSchema = (one: Step): Step =>
+    store !== null || creator.by === null || one.by !== null
+      ? one
+      : { ...one, ...deferred(server, one, 'once the schema exists') };
   const needsMembership = dumping.length > 0 || (roles.length > 1 && sharing.length > 0);
   return [
     ...(store?.mayCreate === true
@@ -130,8 +134,7 @@ function storeSteps(server: SetupServer, needs: Needs, { role, deadLetters }: Ch
           ),
         ]),
     ...(needsMembership ? joinSteps(server, roles) : []),
-    ...sharing,
-    ...dumping,
+    ...[...sharing, ...dumping].map(afterSchema),
   ];
 }
 

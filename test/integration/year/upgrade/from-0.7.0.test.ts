@@ -161,7 +161,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     expect(await shop.names()).toEqual(names);
     expect(await shop.inboxRecords()).toEqual(expect.arrayContaining(records));
     expect((await redis.keys()).filter((key) => !/:(offset|bookmarks)$/.test(key))).toEqual([]);
-    expect(await shop.command('current', 'verify')).toContain('complete');
+    expect(await shop.command('current', 'verify')).toContain(' 0 missing');
   });
 
   test('without a SQL store, it continues after a set-up and a stop', async () => {
@@ -186,7 +186,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     expect(await shop.names()).toEqual(names);
     expect(await shop.inboxRecords()).toEqual(expect.arrayContaining(records));
     expect((await redis.keys()).filter((key) => !/:(offset|bookmarks)$/.test(key))).toEqual([]);
-    expect(await shop.command('current', 'verify')).toContain('complete');
+    expect(await shop.command('current', 'verify')).toContain(' 0 missing');
   });
 
   test('a role that may create the SQL store waits for a set-up too, and needs no administrator', async () => {
