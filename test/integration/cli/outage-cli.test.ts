@@ -30,6 +30,10 @@ test.each([
     expect(status.stdout).toContain(`! cannot query the source: ${code}`);
     expect(status.stdout).toContain('reconnects by itself');
     expect(status.stdout).not.toContain('offset store');
+    expect(status.stdout).toContain('/healthz');
+    const pause = await shop.command('pause');
+    expect(pause.code).toBe(1);
+    expect(pause.stderr.replace(/\s+/g, ' ')).toContain("stop all of the pipeline's processes");
 
     await server.start();
     await runSql(url, "insert into outbox values (2, 'a', '{}')");

@@ -1,5 +1,8 @@
+import { AdminServer, parseAddress } from '@strandline/admin';
 import { NO_CONTROLS, type Order } from '@strandline/core';
 import {
+  ADMIN_TOKEN,
+  adminFetch,
   databaseKinds,
   sourceKinds,
   testOutbox,
@@ -135,6 +138,20 @@ describe('with a SQL store', () => {
       transient: true,
       remedy: expect.stringMatching(HOW_TO_STOP) as string,
     });
+    const pipelines = [shop.define(UNREACHABLE)];
+    const admin = new AdminServer({
+      pipelines,
+      address: parseAddress('0'),
+      token: ADMIN_TOKEN,
+      log: shop.pipelines.log,
+    });
+    try {
+      const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
+      const answer = await adminFetch(`${await admin.start()}/api/v1/pipelines/${NAME}/pause`, request);
+      expect([answer.status, await answer.text()]).toEqual([503, expect.stringMatching(HOW_TO_STOP)]);
+    } finally {
+      await admin.stop();
+    }
     expect(await shop.define().control.controls()).toEqual(NO_CONTROLS);
   });
 });
