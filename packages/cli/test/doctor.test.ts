@@ -1,4 +1,4 @@
-import type { Finding, PipelineOffsets, Source } from '@strandline/core';
+import { NO_CONTROLS, type Finding, type PipelineOffsets, type Source } from '@strandline/core';
 import { Ansis } from 'ansis';
 import { describe, expect, test } from 'vitest';
 import { examine } from '../src/inspect/examine.js';
@@ -32,6 +32,7 @@ function pipeline(offsets: Partial<PipelineOffsets>, source: Partial<Source>): S
       load: () => Promise.resolve(null),
       instances: empty,
       bookmarks: empty,
+      controls: { load: () => Promise.resolve(NO_CONTROLS) },
       ...offsets,
     } as PipelineOffsets,
     source: { inspect: () => Promise.reject(unreachable), ...source } as Source,

@@ -37,7 +37,6 @@ const COMMON_EXPORTS = [
 
 const INTRODUCTION = `
 Most other exports are the types of options and results, or serve [your own adapter](../guides/adapters.md).
-[Deprecated names](upgrading.md#deprecated-names) keep working.
 
 ## How options are written
 

@@ -1,3 +1,4 @@
+import { KEEP_HISTORY } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { CliError } from '../errors.js';
 
@@ -12,11 +13,7 @@ export function requireCapability<K extends Capability>(
   const client = pipeline[capability];
   if (client !== null) return client;
   throw capability === 'history'
-    ? new CliError(
-        'CLI_PIPELINE',
-        `Pipeline ${pipeline.name} has no history.`,
-        'Add history: {} to the config. It requires deadLetters. Recording begins at the next start.',
-      )
+    ? new CliError('CLI_PIPELINE', `Pipeline ${pipeline.name} has no history.`, KEEP_HISTORY)
     : new CliError(
         'CLI_NO_DEAD_LETTERS',
         `Pipeline ${pipeline.name} has no dead-letter store.`,

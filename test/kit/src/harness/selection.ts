@@ -39,7 +39,7 @@ export const CI = {
     // The oracle and the operator of a team's year
     'integration/year/oracle',
     'integration/year/operator/*',
-    // What earlier releases stored, the programs written for them, and one install of the tarball
+    // What earlier releases stored, the programs of the last one, and one install of the tarball
     'integration/packaging/released-*',
     'integration/upgrades/*',
     'integration/packaging/package-install',
