@@ -49,6 +49,7 @@ describe('every insert committed after the start reaches the handler', () => {
           const hasStarted = (): boolean => history.ids('started', life.run).length > 0;
           await history.until(`run ${String(life.run)} handles events`, hasStarted);
         }
+        if (kill === 2 || kill === 4) await life.untilProgressSaved();
         // An instant that nothing chose: it falls into start, reading, handling, saving or confirming.
         await sleep(testRandom() * (fromLaunch ? 1_000 : 300));
         await life.kill();

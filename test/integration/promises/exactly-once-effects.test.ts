@@ -52,6 +52,7 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
         await waitUntil('the writers have written', () => writers.committed > 50);
         const hasStarted = (): boolean => history.ids('started', life.run).length > 0;
         await history.until(`run ${String(life.run)} handles events`, hasStarted);
+        if (kill === 2) await life.untilProgressSaved();
         // An instant that nothing chose: before, in and after the commit of effects, and of the offset.
         await sleep(testRandom() * 300);
         await life.kill();

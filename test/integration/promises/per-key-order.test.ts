@@ -78,6 +78,7 @@ describe.each(databaseKinds)(
         await using writers = outbox.writers({ keys: 8 });
         for (let kill = 0; kill < 3; kill += 1) {
           const { run } = life;
+          if (kill === 1) await life.untilProgressSaved();
           await history.until('much was handled', () => history.ids('succeeded', run).length > 150);
           await life.kill();
           life = await runs.start();

@@ -6,6 +6,12 @@ import { range, VerifyProject } from '../shared/verify-project.js';
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
 
+/** A store that keeps no history, as a custom one may. */
+const WITHOUT_HISTORY = `const withoutHistory = (options) => new Proxy(deadLetters(options), {
+  has: (store, name) => name !== 'history' && name in store,
+  get: (store, name) => name === 'history' ? undefined : (store[name]?.bind?.(store) ?? store[name]),
+});`;
+
 const doubtOf = (code: string): unknown => [expect.objectContaining({ code })];
 
 describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => {
@@ -55,13 +61,13 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
   test('rows that waited in the log when the history began are repaired', async () => {
     await using app = await VerifyProject.create(kind, servers);
     await app.init();
-    app.dropDefaults();
-    app.edit(/^ {2}history:/m, '  // history:');
+    app.edit('deadLetters: deadLetters(', 'deadLetters: withoutHistory(');
+    app.edit('export default', `${WITHOUT_HISTORY}\nexport default`);
     await app.deliver([1]);
     await (await app.define()).control.pause();
     await app.stop();
     await app.insert(range(2, 9));
-    app.edit('  // history:', '  history:');
+    app.edit('deadLetters: withoutHistory(', 'deadLetters: deadLetters(');
     await app.start();
     await waitUntil('the existing rows are recorded', async () => (await app.command('verify')).code === 0);
     await app.stop();

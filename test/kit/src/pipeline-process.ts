@@ -180,6 +180,15 @@ export class PipelineProcess implements AsyncDisposable {
     return waitUntil(what, look, deadlineMs === undefined ? {} : { deadlineMs });
   }
 
+  /**
+   * Resolves once it has saved progress, which needs traffic. After three kills without any, the next process would look for an
+   * event that crashes it, and run one event at a time.
+   */
+  async untilProgressSaved(): Promise<void> {
+    const before = await this.untilStatus('it has settled events', ({ settled }) => settled > 0);
+    await this.untilStatus('it has saved', ({ savedWatermark }) => savedWatermark !== before.savedWatermark);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#child.exitCode === null && this.#child.signalCode === null) await this.kill();
   }
