@@ -72,6 +72,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
   };
   const defaults: SourceDefaults = {
     pipeline,
+    isStoreImplied,
     async sharedOffset() {
       const plain = await parts.offsets.load(pipeline);
       return plain && (await (await identify()).relate(plain)) === 'other' ? plain : null;

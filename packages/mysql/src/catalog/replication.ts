@@ -84,7 +84,11 @@ export async function receivesWrites(sql: MysqlClient, server: ServerVersion): P
     // A primary that has lost the majority stays writable, but its commits hang.
     if (await runsGroupApplier(sql)) return false;
   }
-  if (await readWritable(sql)) return true;
+  return (await readWritable(sql)) || replicates(sql, server);
+}
+
+/** Whether the server is applying another one's transactions. Each of two primaries in a ring does that too. */
+export async function replicates(sql: MysqlClient, server: ServerVersion): Promise<boolean> {
   return (await readChannels(sql, server))?.some(isReplicating) ?? hasRunningChannel(sql);
 }
 

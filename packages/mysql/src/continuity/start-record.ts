@@ -107,7 +107,7 @@ export class StartRecord {
       `The first start of the pipeline ${this.#pipeline} cannot be recorded (${cause instanceof Error ? cause.message : String(cause)}).`,
       mysqlErrorKind(cause) === 'read-only'
         ? givingUp(
-            advise`Connect to the primary. To read from a read-only server, remove firstStart and give a new pipeline its offset with ${setOffset('now')}.`,
+            advise`Connect to the primary. To read from a read-only server, give a new pipeline its offset with ${setOffset('now')}.`,
             'the rows that are in the outbox now',
           )
         : `Run: grant create, select, insert on ${backquoteTable(this.#table)} to ${account};`,

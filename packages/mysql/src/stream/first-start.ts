@@ -11,8 +11,26 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 
 type LogOptions = Omit<LiveLogOptions, 'start'>;
 
+const MAKE_READ_ONLY =
+  'make it read-only. It now has transactions that its primary lacks, which matters if it is promoted.';
+
+/** No error, because the server may be one of several primaries. A read-only replica has refused the store's first write. */
+export function warnOfStoreOnReplica({ warnOnce }: LogOptions): void {
+  warnOnce(
+    'The SQL store is written to a server that replicates from another one.',
+    warning(
+      'MYSQL_CONFIG',
+      `If it is a replica, name the SQL store on the primary with deadLetters, and ${MAKE_READ_ONLY} If it is a primary, name it with deadLetters to end this warning.`,
+    ),
+  );
+}
+
 /** Throws if the pipeline has started before. The returned request records the start when it claims the offset. */
-export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<StartRequest> {
+export async function onlyOnce(
+  live: LogOptions,
+  open: StartRequest,
+  isReplica: boolean,
+): Promise<StartRequest> {
   const { connector } = live;
   const table = anchorOf(live);
   const { pipeline } = open;
@@ -36,6 +54,11 @@ export async function onlyOnce(live: LogOptions, open: StartRequest): Promise<St
       await record.prepare();
       const offset = await open.claim(seed);
       await record.commit();
+      if (isReplica)
+        live.warnOnce(
+          'The first start was recorded in strandline_starts on a server that replicates from another one.',
+          warning('MYSQL_CONFIG', `If it is a replica, ${MAKE_READ_ONLY}`),
+        );
       return offset;
     });
   return { ...open, claim };

@@ -9,6 +9,7 @@ import type { Logger, Offset, OffsetSeed, Position, SourceIdentity } from '@stra
 import type { MysqlClient } from '@strandline/sql';
 import { readLogStart } from '../catalog/binlog.js';
 import type { MatchedTables } from '../catalog/outboxes.js';
+import { replicates } from '../catalog/replication.js';
 import { tablesOf } from '../catalog/source-tables.js';
 import { refusePrepared } from '../catalog/undecided-xa.js';
 import { readVisibleEnd } from '../catalog/visible-end.js';
@@ -46,7 +47,13 @@ import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { openSnapshot, type SnapshotSessions } from '../snapshot/snapshot.js';
 import { checkBeforeDump, connectLog, type ConnectedLog } from './connect-log.js';
 import { refuseDroppedOutbox } from './dropped-outbox.js';
-import { offsetLostAfterRun, offsetMissing, onlyOnce, recordLate } from './first-start.js';
+import {
+  offsetLostAfterRun,
+  offsetMissing,
+  onlyOnce,
+  recordLate,
+  warnOfStoreOnReplica,
+} from './first-start.js';
 
 /** Where the owner of a pipeline starts to read. */
 interface StartingPoint {
@@ -80,10 +87,13 @@ export async function startingPoint(
   if (live.outboxes !== null) checkNewEntries(live.outboxes, saved?.identity ?? {}, live);
   if (saved === null && (start ?? firstStart) === 'now' && open.hasRun?.() === true)
     throw offsetLostAfterRun(open.pipeline);
+  const isReplica = await replicates(server.sql, live.facts);
+  if (isReplica && live.config.defaults?.isStoreImplied === true) warnOfStoreOnReplica(live);
   if (saved === null && recordsStart(live.config))
-    return firstRun(live, identity, await onlyOnce(live, open), firstStart ?? null);
+    return firstRun(live, identity, await onlyOnce(live, open, isReplica), firstStart ?? null);
   if (saved === null && start === null) throw offsetMissing(open.pipeline);
-  if (firstStart !== undefined && open.dryRun !== true) await recordLate(live, open.pipeline);
+  // On a replica the record would be a transaction that its primary lacks.
+  if (firstStart !== undefined && open.dryRun !== true && !isReplica) await recordLate(live, open.pipeline);
   if (saved === null) return firstRun(live, identity, open, start);
   return resume(live, identity, server, saved, open);
 }

@@ -32,6 +32,8 @@ export interface OperationCheckpoints {
 
 export interface SourceDefaults {
   readonly pipeline: string;
+  /** The SQL store is on the source's connection, because the config has no `deadLetters`. */
+  readonly isStoreImplied: boolean;
   /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
   savedIdentity(pipeline: string): Promise<SourceIdentity | null>;
   /** The pipeline's offset under its plain name, if it is another database's. */

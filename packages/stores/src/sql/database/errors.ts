@@ -82,11 +82,21 @@ export function blocked(name: string, problem: string, cause?: unknown): Letters
   );
 }
 
-export function notPrimary(name: string, problem: string, cause?: unknown): LettersError {
+/** @param replicaSchema see `Links` */
+export function notPrimary(
+  name: string,
+  problem: string,
+  replicaSchema?: string,
+  cause?: unknown,
+): LettersError {
+  const orReplica =
+    replicaSchema === undefined
+      ? ''
+      : ` To read from a replica, name the SQL store on the primary: deadLetters: deadLetters({ mysql: { url }, schema: '${replicaSchema}' }).`;
   return new LettersError(
     'LETTERS_UNAVAILABLE',
     `The dead-letter table at ${name} is unavailable: ${problem}.`,
-    `Check that the address leads to a writable primary. ${RETRIES}`,
+    `Check that the address leads to a writable primary.${orReplica} ${RETRIES}`,
     cause === undefined ? {} : { cause },
   );
 }

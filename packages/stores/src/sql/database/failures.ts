@@ -12,14 +12,18 @@ export function explain(
   name: string,
   kind: SqlErrorKind,
   error: unknown,
-  store: { readonly ddl: readonly string[]; readonly createsSchema?: boolean },
+  store: {
+    readonly ddl: readonly string[];
+    readonly createsSchema?: boolean;
+    readonly replicaSchema?: string | undefined;
+  },
   isConnecting = false,
 ): LettersError {
   const { ddl } = store;
   const cause = withoutStatement(error);
   const reason = cause.message.replace(/\.$/, '');
   const details = { cause, transient: mayPass(kind) };
-  if (kind === 'read-only') return notPrimary(name, reason, cause);
+  if (kind === 'read-only') return notPrimary(name, reason, store.replicaSchema, cause);
   if (!isConnecting && (kind === 'locked' || kind === 'canceled')) return blocked(name, reason, cause);
   if (kind === 'time-limit')
     return new LettersError(

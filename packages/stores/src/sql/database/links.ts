@@ -14,6 +14,8 @@ export class Links {
   readonly ddl: readonly string[];
   /** See `Namespace`. */
   readonly createsSchema: boolean;
+  /** The schema of a store that follows its source's address, if that source can read a replica. */
+  readonly replicaSchema: string | undefined;
   readonly shared: Pool<Link>;
   /** For session locks. Every pipeline has its own there, so no statement on it may wait or be interrupted. */
   readonly fixed: Pool<Link>;
@@ -24,7 +26,7 @@ export class Links {
 
   constructor(
     dialect: Dialect,
-    { endpoint, connectTimeout, statementTimeout, createsSchema }: ValidOptions,
+    { endpoint, connectTimeout, statementTimeout, createsSchema, schema }: ValidOptions,
     ddl: readonly string[],
   ) {
     const settings = `store ${String(connectTimeout)} ${String(statementTimeout)}`;
@@ -33,6 +35,7 @@ export class Links {
     this.statementTimeout = statementTimeout;
     this.ddl = ddl;
     this.createsSchema = createsSchema === true;
+    if (this.createsSchema && dialect.kind === 'mysql') this.replicaSchema = schema ?? undefined;
     this.shared = this.connections.pool(settings);
     this.fixed = this.connections.pool(settings, 'fixed');
     // Any number of commands can wait for one check of the address.
@@ -58,7 +61,7 @@ export class Links {
     if (isPrimary) this.#primary = server;
     if ((this.#primary ?? server) === server) return link;
     void pool.release(link, false);
-    throw notPrimary(this.dialect.name, 'its address leads to a standby');
+    throw notPrimary(this.dialect.name, 'its address leads to a standby', this.replicaSchema);
   }
 
   /** See `Connections.check`. */
