@@ -9,6 +9,7 @@ describe('the options of an inbox', () => {
       table: { schema: null, name: 'strandline_inbox' },
       create: true,
       keep: 86_400_000,
+      shareTransactions: false,
     });
   });
 
