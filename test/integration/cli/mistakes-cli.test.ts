@@ -1,11 +1,11 @@
 import { existsSync, writeFileSync } from 'node:fs';
-import { waitUntil } from '@strandline/test-kit';
+import { testDatabase, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
 const config = (options, before = '') => `
   import { writeFileSync } from 'node:fs';
-  import { definePipeline, env, fileOffsets, route } from 'strandline';
+  import { deadLetters, definePipeline, env, fileOffsets, route } from 'strandline';
   import { StrandlineError } from 'strandline/adapter';
   import { memorySource } from 'strandline/testing';
   ${before}
@@ -28,7 +28,9 @@ function project(files) {
 const ended = async (run) => ({ code: await run.exitCode(), stderr: run.stderr });
 
 test('status counts events by type, and notes a mistake without failing', async () => {
+  await using db = await testDatabase();
   const options = `
+    deadLetters: deadLetters({ postgres: { url: '${db.url}' } }),
     onMistake: 'warn',
     filter: ({ type }) => type !== ' Noise',
     handle: route({ OrderPaid: () => new Error('no'), orderPlaced() {} }, { unknown: 'ignore' }),`;
