@@ -290,6 +290,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
         "insert into strandline_shared_staging.strandline_starts values ('orders', 'outbox', now())",
       );
       live.configure(['orders']);
+      await live.ready();
       await live.pay(3);
       await staging.ready();
       await staging.delivers(12, { orders: [12] });

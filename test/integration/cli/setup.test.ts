@@ -273,6 +273,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       const shop = await created('older');
       // Without a SQL store, as up to 0.7.0, the offset and the slot get plain names.
       await shop.delivers([7], { source: { ...shop.former().source, [WITHOUT_STORE]: true }, onGap: 'stop' });
+      await shop.setUp();
       let owner = shop.define(shop.former());
       await owner.start();
       await (await created('older_staging')).delivers([11]);

@@ -45,7 +45,6 @@ export interface InitReport {
   /** Null for a table that is still to be created. */
   readonly preview: Preview | null;
   readonly others: readonly { readonly table: string; readonly score: number }[];
-  /** Null when the config has no SQL store to record in. */
   readonly history: { readonly payloads: boolean };
   /** Null unless the config deletes outbox rows. */
   readonly prune: NonNullable<Choice['prune']> | null;
