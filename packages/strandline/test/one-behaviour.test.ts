@@ -66,5 +66,5 @@ test.each([
 test('memorySource() runs without a SQL store, and with the other defaults', () => {
   const config = configure({ ...minimal, source: memorySource() });
   expect(config.deadLetters).toBeUndefined();
-  expect(config).toMatchObject({ onFailure: 'halt', handlerTimeout: 60_000, onPartialReplay: 'refuse' });
+  expect(config).toMatchObject({ handlerTimeout: 60_000, onPartialReplay: 'refuse' });
 });

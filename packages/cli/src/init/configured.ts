@@ -114,7 +114,8 @@ function storeOf(
   survey: Survey,
 ): Pick<Choice, 'deadLetters' | 'storeSchema'> {
   const own = kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
-  const schema = store === null ? own : store.schema;
+  // A user's own store may leave the pause and holds to ours.
+  const schema = store?.schema === undefined ? own : store.schema;
   // Among the application's tables on MySQL, each of ours gets a grant of its own.
   const isPlanned = schema === own || (schema === null && kind === 'mysql' && store?.isBeside === true);
   return isPlanned ? { deadLetters: true, storeSchema: schema } : { deadLetters: false };
