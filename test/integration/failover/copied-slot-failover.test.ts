@@ -228,8 +228,8 @@ test('a copied slot that waits for an open transaction is lost', async () => {
   const error = await app.failure('PG_SLOT_LOST');
   expect(error.message).toContain('was copied from another server');
   await app.sql("commit prepared 'open'");
-  await app.follow(error, 'every row that is still in the table');
-  await app.delivers(1, 1, 2, 3);
+  await app.repair(error);
+  await app.delivers(1, 2, 3);
 });
 
 test("a copied slot that begins at another slot's snapshot is lost, because it would cut a transaction in two", async () => {

@@ -106,6 +106,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
 
   test('an insert logged as a statement stops it until the operator skips it', async () => {
     await using app = await InitProject.create(await stock(kind));
+    app.hasHistory = false;
     await app.deliver(1);
     await app.sql(AS_STATEMENT, `/*!50000 ${row(2)} */`);
     await app.insert(3);
@@ -123,7 +124,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     );
     await app.start();
     await app.sql(AS_STATEMENT, 'insert into orders values (1)');
-    await app.follow(await app.failure('MYSQL_STATEMENT'), 'reset');
+    await app.repair(await app.failure('MYSQL_STATEMENT'));
     await app.delivered(1);
     await app.sql(AS_STATEMENT, 'insert into visits values ()');
     await app.followSql(await app.failure('MYSQL_STATEMENT'));
@@ -145,7 +146,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
       );
       await app.start();
       await app.sql(AS_STATEMENT, `use ${crm}`, 'insert into orders values (1)');
-      await app.follow(await app.failure('MYSQL_STATEMENT'), 'set');
+      await app.repair(await app.failure('MYSQL_STATEMENT'));
       // MySQL does not list the databases of a statement on a table that a foreign key references.
       await app.sql(
         AS_STATEMENT,
@@ -153,7 +154,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
         'create table items (n int, foreign key (n) references orders (n))',
         'insert into orders values (2)',
       );
-      await app.follow(await app.failure('MYSQL_STATEMENT'), 'reset');
+      await app.repair(await app.failure('MYSQL_STATEMENT'));
       await app.delivered(1, 2);
     },
   );
@@ -180,7 +181,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     expect([app.log.count('tools.sums'), app.log.count(`${app.name}.sums`)]).toEqual([1, 1]);
   });
 
-  test('with minimal metadata, a change of columns needs a restart, or a snapshot if rows were unread', async () => {
+  test('with minimal metadata, a change of columns needs a restart, or a repair if rows were unread', async () => {
     await using app = await InitProject.create(await stock(kind));
     await app.sql('set global binlog_row_metadata = MINIMAL');
     app.options.metadata = 'minimal';
@@ -192,12 +193,12 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.stop();
     await app.sql(row(3), 'alter table outbox drop note');
     await app.start();
-    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.repair(await app.failure('MYSQL_TABLE_CHANGED'));
     await app.insert(4);
-    await app.delivered(1, 2, 1, 2, 3, 4);
+    await app.delivered(1, 2, 3, 4);
   });
 
-  test('rows logged with minimal metadata are read as advised, or by a snapshot after an unlogged change', async () => {
+  test('rows logged with minimal metadata are read as advised, or by a repair after an unlogged change', async () => {
     await using app = await InitProject.create(await stock(kind));
     await app.start();
     await app.sql('set global binlog_row_metadata = MINIMAL', row(1));
@@ -208,13 +209,14 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.stop();
     await app.sql(row(2), 'set sql_log_bin = 0', 'alter table outbox add note text first');
     await app.start();
-    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.repair(await app.failure('MYSQL_TABLE_CHANGED'));
     await app.insert(3);
-    await app.delivered(1, 1, 2, 3);
+    await app.delivered(1, 2, 3);
   });
 
   test('a partial row image can be skipped', async () => {
     await using app = await InitProject.create(await stock(kind));
+    app.hasHistory = false;
     await app.start();
     await app.sql('set binlog_row_image = minimal', "insert into outbox (k) values ('a')", row(2));
     await app.follow(await app.failure('MYSQL_ROW_IMAGE'), 'set');
@@ -235,6 +237,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
 
   test('the offset moves to the new name of the table', async () => {
     await using app = await InitProject.create(await stock(kind));
+    app.hasHistory = false;
     await app.deliver(1);
     await app.sql('rename table outbox to moved', `grant select on moved to ${app.name}`, row(2, 'moved'));
     app.options.outbox = { table: 'moved', id: 'id', key: 'k' };
@@ -253,7 +256,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     );
     await app.sql(row(2), 'drop view outbox', 'rename table other to outbox', row(3));
     await app.start();
-    await app.follow(await app.failure('MYSQL_TABLE_CHANGED'), 'reset');
+    await app.repair(await app.failure('MYSQL_TABLE_CHANGED'));
     await app.delivered(1, 2, 3);
     await app.insert(9);
     await app.delivered(1, 2, 3, 9);
@@ -292,10 +295,10 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     ).rejects.toThrow();
     await app.sql('set global max_binlog_stmt_cache_size = default', row(2));
     await app.start();
-    await app.follow(await app.failure('MYSQL_INCIDENT'), 'reset');
-    await app.delivered(1, 1, 2);
+    await app.repair(await app.failure('MYSQL_INCIDENT'));
+    await app.delivered(1, 2);
     await app.insert(9);
-    await app.delivered(1, 1, 2, 9);
+    await app.delivered(1, 2, 9);
   });
 
   test('a flipped bit stops it', async () => {
@@ -308,11 +311,11 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     bytes.write('3', bytes.lastIndexOf('200}'));
     writeFileSync(file, bytes);
     await app.start();
-    await app.follow(await app.failure('MYSQL_DECODE'), 'reset');
-    await app.delivered(1, 1, 2);
+    await app.repair(await app.failure('MYSQL_DECODE'));
+    await app.delivered(1, 2);
     await app.insert(9);
-    await app.delivered(1, 1, 2, 9);
-    expect(app.handled[2]?.payloadText).toBe('{"amount": 200}');
+    await app.delivered(1, 2, 9);
+    expect(app.handled[1]?.payloadText).toBe('{"amount": 200}');
   });
 
   test('a log that lost its tail, as in a restored disk snapshot, is refused', async () => {
@@ -323,14 +326,15 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.sql('flush binary logs', row(3));
     truncateSync(file, size);
     await app.start();
-    await app.follow(await app.failure('MYSQL_POSITION_AHEAD'), 'reset');
-    await app.delivered(1, 2, 1, 2, 3);
+    await app.repair(await app.failure('MYSQL_POSITION_AHEAD'));
+    await app.delivered(1, 2, 3);
     await app.insert(9);
-    await app.delivered(1, 2, 1, 2, 3, 9);
+    await app.delivered(1, 2, 3, 9);
   });
 
   test('after a purge, the snapshot works as printed', async () => {
     await using app = await InitProject.create(await stock(kind));
+    app.hasHistory = false;
     await app.deliver(1);
     await app.insert(2);
     await purge(app);
@@ -393,7 +397,7 @@ describe('a server that does not log the outbox', () => {
     await app.delivered(1, 2);
   });
 
-  test('log_replica_updates: the primary continues the offset, and the corrected replica needs a snapshot', async () => {
+  test('log_replica_updates: the primary continues the offset, and the corrected replica needs a repair', async () => {
     await using primary = await startMariadb({ origin: 'local' });
     await using silent = await startReplica(primary, {
       origin: 'local',
@@ -419,9 +423,9 @@ describe('a server that does not log the outbox', () => {
     app.server = corrected;
     await app.start();
     await app.failure('MYSQL_PURGED');
-    await app.follow(error, 'reset');
+    await app.repair(error);
     await app.insert(4);
-    await app.delivered(1, 2, 1, 2, 3, 4);
+    await app.delivered(1, 2, 3, 4);
     await app.stop();
     await app.deliver(5);
   });
@@ -493,7 +497,7 @@ describe('the periodic check', () => {
     );
     const error = await app.failure('MYSQL_PURGED');
     expect(error.message).toContain(`known to be complete is '${String(error.position)}'`);
-    await app.follow(error, 'reset');
+    await app.repair(error);
     await app.delivered(1);
     await app.insert(9);
     await app.delivered(1, 9);
@@ -618,9 +622,9 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
       await app.deliver(3);
       app.server = app.primary = replica;
       await app.insert(4);
-      await app.follow(error, 'reset');
+      await app.repair(error);
       await app.insert(5);
-      await app.delivered(1, 2, 3, 1, 4, 5);
+      await app.delivered(1, 2, 3, 4, 5);
     });
     return;
   }
@@ -638,7 +642,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await replica.catchUp();
     await app.start();
     if (unlogged.length > 0) {
-      expect((await app.failure('MYSQL_PURGED')).remedy).toMatch(/^Run `strandline offsets reset/);
+      expect((await app.failure('MYSQL_PURGED')).remedy).toMatch(/`strandline verify --repair/);
       app.server = primary;
       await app.start();
     }

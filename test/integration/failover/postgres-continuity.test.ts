@@ -14,6 +14,7 @@ const ALTER = 'alter publication $name';
 const INSERTS_OFF = `${ALTER} set (publish = 'update')`;
 const INSERTS_ON = `${ALTER} set (publish = 'insert')`;
 const GAP = [INSERTS_OFF, row(2), INSERTS_ON, row(3)];
+const REPAIR = 'verify --repair';
 const SNAPSHOT = 'every row';
 
 describe('a change that keeps a row out of the stream', () => {
@@ -53,8 +54,8 @@ describe('a change that keeps a row out of the stream', () => {
       await using app = await Deployment.create(server);
       await app.startWithRow({ visibility });
       await app.sql(GAP.join(';'));
-      await app.follow(await app.failure('PG_PUBLICATION_CHANGED'), SNAPSHOT);
-      await app.delivers(1, 1, 2, 3);
+      await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
+      await app.delivers(1, 2, 3);
     },
   );
 
@@ -82,7 +83,7 @@ describe('a change that keeps a row out of the stream', () => {
     const error = await app.failure('PG_PUBLICATION_CHANGED');
     expect(await keptByPruning(0)).toEqual([2, 3]);
 
-    await app.follow(error, SNAPSHOT);
+    await app.repair(error);
     await app.delivers(1, 2, 3);
     expect(await keptByPruning(30_000)).toEqual([]);
   });
@@ -173,10 +174,8 @@ describe('a change that keeps a row out of the stream', () => {
     const stopAsReleased = async (): Promise<void> => {
       await app.stop();
       const released = /^(source|system|database|slot|timeline|publication|membership|table|tableOid)$/;
-      const { offset } = app;
-      const fields = Object.entries(offset.identity).filter(([name]) => released.test(name));
-      await app.loseState();
-      app.storage.set(app.name, { ...offset, identity: Object.fromEntries(fields) });
+      const fields = Object.entries(app.offset.identity).filter(([name]) => released.test(name));
+      app.storage.set(app.offsetName, { ...app.offset, identity: Object.fromEntries(fields) });
     };
     await app.start();
     await stopAsReleased();
@@ -198,8 +197,8 @@ describe('a change that keeps a row out of the stream', () => {
     await app.sql('drop publication $name', row(2));
     await app.start();
     await app.follow(await app.failure('PG_PUBLICATION_MISSING'), 'create publication');
-    await app.follow(await app.failure('PG_PUBLICATION_CHANGED'), SNAPSHOT);
-    await app.delivers(1, 1, 2);
+    await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
+    await app.delivers(1, 2);
   });
 
   test('an unlogged partition, also after it is set logged', async () => {
@@ -207,8 +206,8 @@ describe('a change that keeps a row out of the stream', () => {
     await app.startWithRow();
     await app.sql('create unlogged table two partition of outbox for values in (2)', row(2), row(3));
     await app.follow(await app.failure('PG_TABLE_UNLOGGED'), 'set logged');
-    await app.follow(await app.failure('PG_TABLE_UNLOGGED'), SNAPSHOT);
-    await app.delivers(1, 1, 2, 3);
+    await app.repair(await app.failure('PG_TABLE_UNLOGGED'));
+    await app.delivers(1, 2, 3);
   });
 
   test('a child table', async () => {
@@ -355,12 +354,16 @@ describe('the slot', () => {
   const ADVANCE = "select pg_replication_slot_advance('$name', pg_current_wal_lsn())";
 
   test.each([
+    ['PG_SLOT_MISSING', [DROP], REPAIR, [1, 2, 3]],
+    ['PG_SLOT_ADVANCED', [ADVANCE], REPAIR, [1, 2, 3]],
+    ['PG_SLOT_ADVANCED', [DROP, CREATE], REPAIR, [1, 2, 3]],
     ['PG_SLOT_MISSING', [DROP], SNAPSHOT, [1, 1, 2, 3]],
     ['PG_SLOT_ADVANCED', [ADVANCE], SNAPSHOT, [1, 1, 2, 3]],
     ['PG_SLOT_ADVANCED', [DROP, CREATE], SNAPSHOT, [1, 1, 2, 3]],
     ['PG_SLOT_ADVANCED', [DROP, CREATE], 'was handled', [1, 3]],
   ])('%s: the remedy works (%#)', async (code, statements, remedy, ids) => {
     await using app = await Deployment.create(server);
+    app.hasHistory = remedy === REPAIR;
     await app.startWithRow();
     await app.release();
     await app.sql(row(2), ...statements, row(3));
@@ -372,7 +375,7 @@ describe('the slot', () => {
       const slots = await app.sql("select from pg_replication_slots where slot_name = '$name'");
       expect(slots, 'a new slot would start after the gap').toEqual([]);
     }
-    await app.follow(error, remedy);
+    await (remedy === REPAIR ? app.repair(error) : app.follow(error, remedy));
     await app.delivers(...ids);
   });
 
@@ -408,8 +411,8 @@ describe('the slot', () => {
     await app.define().offset.set('earliest');
     await app.startWithRow();
     await app.sql(`begin; ${row(2)}; prepare transaction 'two'`, "commit prepared 'two'");
-    await app.follow(await app.failure('PG_SLOT_MISMATCH'), SNAPSHOT);
-    await app.delivers(1, 1, 2);
+    await app.repair(await app.failure('PG_SLOT_MISMATCH'));
+    await app.delivers(1, 2);
   });
 
   // Last, because it changes a setting of the server.
@@ -425,7 +428,7 @@ describe('the slot', () => {
     );
     await app.sql('alter system reset max_slot_wal_keep_size', 'select pg_reload_conf()');
     await app.start();
-    await app.follow(await app.failure('PG_SLOT_LOST'), SNAPSHOT);
-    await app.delivers(1, 1, 2);
+    await app.repair(await app.failure('PG_SLOT_LOST'));
+    await app.delivers(1, 2);
   });
 });

@@ -81,7 +81,7 @@ test('after a failover, pipelines continue on the standby unless it lacks an eve
       remedy: lost.remedy,
     }),
   );
-  await ahead.follow(lost, 'the slot holds');
+  await ahead.repair(lost);
   await ahead.delivers(1, 2, 3);
 }, 120_000);
 
@@ -92,6 +92,7 @@ test('a crash is survived; a restored disk is found, also after its log has pass
   await using idle = await Deployment.create(server);
   await using busy = await Deployment.create(server);
   const apps = [running, idle, busy];
+  idle.hasHistory = false;
   for (const app of apps) await app.startWithRow();
   await server.stop('immediate');
   cluster.copy('server/data', 'backup');
@@ -116,17 +117,18 @@ test('a crash is survived; a restored disk is found, also after its log has pass
   for (const app of apps) {
     const error = await app.failure('PG_RESTORED');
     expect(app.ids).not.toContain(3);
-    await app.follow(error, 'the slot holds');
+    await (app.hasHistory ? app.repair(error) : app.follow(error, 'the slot holds'));
     await waitUntil('the row after the restore is handled', () => app.ids.includes(3));
   }
 }, 120_000);
 
-test('the remedy for an offset of another cluster loses no row, whether or not the slot was carried over', async () => {
+test('without a history, the remedy for an offset of another cluster loses no row, whether or not the slot was carried over', async () => {
   using cluster = new Cluster();
   await using before = await cluster.start('before');
   await using after = await cluster.start('after');
   for (const carried of [true, false]) {
     await using app = await Deployment.create(before);
+    app.hasHistory = false;
     await app.startWithRow({ start: 'snapshot' });
     await app.stop();
     await app.install(after);

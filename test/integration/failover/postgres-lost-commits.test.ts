@@ -61,6 +61,8 @@ describe('a failover of Postgres 14 to a standby that is behind', () => {
     [noSequence, PLAIN],
     [tenant, TENANT],
   ]);
+  // Only without a history may a remedy resume at the slot.
+  for (const app of [running, recreated]) app.hasHistory = false;
   let early: OffsetSeed;
   let forked: LogRelation;
 

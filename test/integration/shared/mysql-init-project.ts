@@ -3,8 +3,16 @@ import type { LogReaderRequest, Offset, OffsetChange, Source, StrandlineError } 
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import { storedName, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
-import { fileOffsets, mysql, type DeadLettersOptions, type MysqlOptions, type Pipeline } from 'strandline';
+import {
+  deadLetters,
+  fileOffsets,
+  mysql,
+  type DeadLetterStore,
+  type MysqlOptions,
+  type Pipeline,
+} from 'strandline';
 import { expect } from 'vitest';
+import { withoutHistory } from './history-stage.js';
 import { InitFolder } from './init-folder.js';
 
 const COLUMNS = 'id bigint primary key auto_increment, k varchar(64) not null, payload text';
@@ -21,6 +29,8 @@ export class InitProject extends InitFolder {
   port: number | null = null;
   /** Added to the generated source options. */
   options: { -readonly [Name in keyof MysqlOptions]?: MysqlOptions[Name] } = {};
+  /** False gives it a store that supports none, so that the errors of a gap name other remedies than a repair. */
+  hasHistory = true;
   #error: StrandlineError | null = null;
 
   private constructor(public primary: MysqlServer) {
@@ -64,11 +74,7 @@ export class InitProject extends InitFolder {
     );
     expect(code, stdout + stderr).toBe(exitCode);
     project.edit(/^ {2}\}\),$/m, `...${project.self}.options,\n$&`);
-    project.edit('import {', '$& deadLetters,');
-    project.edit(
-      /^ {2}offsets:/m,
-      `deadLetters: ${project.self}.store && deadLetters(${project.self}.store),\n$&`,
-    );
+    project.edit(/^ {2}offsets:/m, `deadLetters: ${project.self}.store(),\n$&`);
     return project;
   }
 
@@ -77,11 +83,12 @@ export class InitProject extends InitFolder {
     return this;
   }
 
-  /** The reader of a replica names the SQL store on the primary. */
-  get store(): DeadLettersOptions | undefined {
-    if (this.server === this.primary) return undefined;
+  /** The option `deadLetters`. The reader of a replica names the SQL store on the primary. */
+  store(): DeadLetterStore | undefined {
+    if (this.server === this.primary && this.hasHistory) return undefined;
     const url = Object.assign(new URL(super.url), { port: String(this.primary.port) }).href;
-    return { mysql: { url }, schema: `strandline_${this.name}` };
+    const store = deadLetters({ mysql: { url }, schema: `strandline_${this.name}` });
+    return this.hasHistory ? store : withoutHistory(store);
   }
 
   override get url(): string {
@@ -189,6 +196,12 @@ export class InitProject extends InitFolder {
     // A snapshot on MySQL needs a privilege that init grants only for --start snapshot.
     if (this.#error?.code === 'MYSQL_PRIVILEGE') await this.followSql(this.#error);
     delete this.options.start;
+  }
+
+  /** Runs the repair that the error prints, and starts again. */
+  async repair({ remedy }: StrandlineError): Promise<void> {
+    await this.#run(printed(remedy, /`strandline (verify --repair.*?)`/));
+    await this.start();
   }
 
   /** Skips one event with the command that its error prints, and starts again. */

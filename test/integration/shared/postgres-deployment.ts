@@ -4,6 +4,7 @@ import { parseTarget, urlOf } from '../../../packages/cli/src/init/connection-ur
 import { offsetName, TestLog, uniqueName, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import {
+  deadLetters,
   definePipeline,
   memoryOffsets,
   postgres,
@@ -15,6 +16,7 @@ import {
 } from 'strandline';
 import { expect } from 'vitest';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
+import { withoutHistory } from './history-stage.js';
 import { explained } from './stage.js';
 
 export const PLAIN = 'create table outbox (id int, key text, payload text)';
@@ -48,6 +50,8 @@ export class Deployment implements AsyncDisposable {
   readonly events: OutboxEvent[] = [];
   options: PostgresOptions = { outbox: MAPPING, slot: this.slot };
   settings: Partial<Pick<PipelineOptions, 'history' | 'onUndeliverable'>> = {};
+  /** False gives it a store that supports none, so that the errors of a gap name other remedies than a repair. */
+  hasHistory = true;
   /** The superuser's URL of the database. */
   admin = '';
   #pipeline: Pipeline | null = null;
@@ -107,11 +111,13 @@ export class Deployment implements AsyncDisposable {
   }
 
   define(): Pipeline {
+    const store = { postgres: { url: this.options.url ?? '' }, schema: 'strandline' };
     return definePipeline({
       name: this.name,
       source: postgres(this.options),
       offsets: memoryOffsets({ storage: this.storage }),
       log: this.log,
+      ...(!this.hasHistory && { deadLetters: withoutHistory(deadLetters(store)) }),
       ...this.settings,
       handle: (event) => this.events.push(event),
     });
@@ -187,6 +193,17 @@ export class Deployment implements AsyncDisposable {
       else await this.sql(command);
     }
     await this.start(sentence.includes("start: 'snapshot'") ? { start: 'snapshot' } : {});
+  }
+
+  /** Runs the repair that the error advises, and starts. */
+  async repair({ remedy }: StrandlineError): Promise<void> {
+    expect(remedy).toContain('`strandline verify --repair');
+    await this.release();
+    {
+      await using pipeline = this.define();
+      expect(await pipeline.repair({ review: () => undefined })).toMatchObject({ state: 'completed' });
+    }
+    await this.start();
   }
 
   /** The runbook's steps to continue without the missing rows, which no error advises. */

@@ -28,7 +28,7 @@ test.each(['14', '17'])(
     await app.sql(publish('insert, truncate'), row(2));
     await app.delivers(1, 2);
     await app.sql([publish('truncate'), row(3), publish('insert'), row(4)].join(';'));
-    await app.follow(await app.failure('PG_PUBLICATION_CHANGED'), 'every row');
-    await app.delivers(1, 2, 1, 2, 3, 4);
+    await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
+    await app.delivers(1, 2, 3, 4);
   },
 );
