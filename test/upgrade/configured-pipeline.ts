@@ -31,7 +31,8 @@ export class ConfiguredPipeline extends RecoveryPipeline {
     const { config } = this;
     return {
       offsets: this.raw.open(),
-      ...(hasDefaults(config) && { defaults: config }),
+      // The upgrade removes '0.6'.
+      ...(config === '0.7' && { defaults: config }),
       ...(config === 'deadLetters' && { deadLetters: this.store() }),
     };
   }

@@ -35,21 +35,35 @@ export async function loadYaml(
   }
 }
 
-/** By name, the options with which the pipelines of this YAML file and some that are defined in code end up. */
+/** By name, the options with which the pipelines of this YAML file and some that are defined in code end up, once `'0.6'` is removed. */
 export async function optionsWithDefaults(
   parts: DefaultsParts,
   { yaml, sets = ['0.6'] }: Pick<DefaultsFixture, 'yaml' | 'sets'>,
 ): Promise<Record<string, unknown>> {
   const inCode = sets.flatMap((set) => definedInCode(parts.library, set));
-  const pipelines = [...inCode, ...(await loadYaml(parts.loadConfig, yaml))];
+  const pipelines = [
+    ...inCode,
+    ...(await loadYaml(
+      parts.loadConfig,
+      yaml.filter((line) => !/defaults: '?0\.6/.test(line)),
+    )),
+  ];
   const entries = pipelines.map((pipeline): [string, unknown] => {
     const given = parts.internalsOf(pipeline)?.options;
     if (given === undefined) throw new Error(`${pipeline.name} does not tell its options.`);
     const options = parts.withDefaults(given);
     const { deadLetters: store } = options;
-    // In releases up to 3493b3b, only `defaults` made it `fail`.
-    const { onMistake } = parts.parseOptions(options);
-    const plain = { ...options, onMistake, source: undefined, offsets: undefined, log: undefined };
+    const { handlerTimeout, onMistake, onPartialReplay, onUndeliverable, history } =
+      parts.parseOptions(options);
+    const implied = { handlerTimeout, onMistake, onPartialReplay, onUndeliverable, history };
+    const plain = {
+      ...implied,
+      ...given,
+      defaults: undefined,
+      source: undefined,
+      offsets: undefined,
+      log: undefined,
+    };
     const deadLetters = store && { name: store.name, schema: schemaOf(store) };
     return [pipeline.name, JSON.parse(JSON.stringify({ ...plain, deadLetters }))];
   });
@@ -70,7 +84,7 @@ function definedInCode(
   return Object.entries(sources).map(([name, source]) =>
     definePipeline({
       name: name + suffix,
-      defaults,
+      ...(defaults === '0.7' && { defaults }),
       source,
       offsets: memoryOffsets(),
       handle: () => undefined,

@@ -21,7 +21,7 @@ const SERVER_NAMES = {
 /** The same pipeline with `defaults`. It connects as its own role, and its config names no SQL store, slot or start. */
 export class EnvironmentPipeline extends RecoveryPipeline {
   protected override stateOptions(): Partial<PipelineOptions> {
-    return { defaults: '0.6' };
+    return { defaults: '0.7' };
   }
 
   /** The SQL store that `defaults` stands for, as the administrator. */
@@ -42,7 +42,7 @@ export class EnvironmentPipeline extends RecoveryPipeline {
     return (kind === 'postgres' ? library.postgres : library.mysql)({ url, outbox });
   }
 
-  /** The name of the offset after a first start on this server. */
+  /** The name of the offset after a first start on this server, without its random part. */
   async newOffsetName(): Promise<string> {
     const [server] = await this.db.run(`select ${SERVER_NAMES[this.db.kind]}`);
     const hash = createHash('sha256').update(`${String(server?.['name'])} ${DATABASE}`);

@@ -82,6 +82,13 @@ export class RecoveryPipeline {
     return pipeline;
   }
 
+  /** The step of the upgrade for a pipeline that has run without `defaults`. */
+  async setUp(): Promise<void> {
+    await using pipeline = this.define();
+    const report = await this.db.library.setup(pipeline, { url: this.db.url });
+    assert(report.complete, JSON.stringify(report));
+  }
+
   /** The options that give it a SQL store and a history. */
   protected stateOptions(): Partial<PipelineOptions> {
     return { deadLetters: this.store(), history: {} };

@@ -1,4 +1,4 @@
-import type { Offset, SourceIdentity } from '@strandline/core';
+import { WITHOUT_STORE, type Offset, type SourceIdentity } from '@strandline/core';
 import assert from 'node:assert/strict';
 import { TestLog } from '../kit/src/test-log.js';
 import { continueBinlog, continueWal } from './continue-log.js';
@@ -33,13 +33,16 @@ const MYSQL_NAME = `select concat(@@server_id, if(@@innodb_flush_log_at_trx_comm
   from /*!50700 performance_schema.global_status */ /*M! information_schema.global_status */
   where variable_name = 'Uptime'`;
 
-/** Restores a fixture with `restoreServer`, and returns its pipeline, whose offsets are in memory. */
+/** Restores a fixture with `restoreServer`, sets it up if the upgrade needs that, and returns its pipeline, whose offsets are in memory. */
 export async function restore(db: GoldenDatabase, golden: StoredPipeline): Promise<RecoveryPipeline> {
   const { offsets, bookmarks = [] } = await restoreServer(db, golden);
   const storage = new Map(Object.entries(offsets));
   for (const bookmark of bookmarks)
     await db.library.memoryOffsets({ storage }).bookmarks.create(offsetName(golden), bookmark);
-  return new (golden.setup === undefined ? RecoveryPipeline : EnvironmentPipeline)(db, storage);
+  if (golden.setup !== undefined) return new EnvironmentPipeline(db, storage);
+  const restored = new RecoveryPipeline(db, storage);
+  await restored.setUp();
+  return restored;
 }
 
 /**
@@ -155,9 +158,10 @@ async function intoPostgres<Stored extends StoredPipeline>(
 /** Also creates the publication, unless a set-up has. Returns the identity that names them. */
 async function createSlot(db: GoldenDatabase, slot: string): Promise<SourceIdentity> {
   const storage = new Map<string, Offset>();
+  const source = db.library.postgres({ url: db.url, outbox: OUTBOX, start: 'now', slot });
   await using pipeline = db.library.definePipeline({
     name: PIPELINE,
-    source: db.library.postgres({ url: db.url, outbox: OUTBOX, start: 'now', slot }),
+    source: Object.assign(source, { [WITHOUT_STORE]: true }),
     offsets: db.library.memoryOffsets({ storage }),
     log: new TestLog(),
     handle: () => undefined,

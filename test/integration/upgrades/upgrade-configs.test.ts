@@ -1,7 +1,7 @@
 import { recordOf } from '@strandline/core';
 import { databaseKinds } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
-import { ConfiguredPipeline, DELICATE } from '../../upgrade/configured-pipeline.js';
+import { DELICATE, hasDefaults } from '../../upgrade/configured-pipeline.js';
 import { fixture, releases } from '../../upgrade/fixtures.js';
 import { untilParked } from '../../upgrade/recovery-pipeline.js';
 import { restoreConfigured, roleDatabases } from './upgrade-stage.js';
@@ -17,6 +17,11 @@ describe.each(releases('postgres-configs'))('configs of release %s', (release) =
       async ([, stored]) => {
         const golden = await restoreConfigured(await database(kind), stored);
         const hasStore = stored.config !== 'none';
+        if (!hasDefaults(stored.config)) {
+          await using early = golden.define();
+          await expect(early.start()).rejects.toThrow('is not set up for this one');
+          await golden.setUp();
+        }
         await golden.insert({ 5: 'held', 6: DELICATE.key, 7: 'a' });
         await using pipeline = golden.define();
         expect(await pipeline.control.controls()).toEqual(stored.controls);
@@ -45,12 +50,5 @@ describe.each(releases('postgres-configs'))('configs of release %s', (release) =
         expect(Object.keys(await golden.offsets())).toEqual(Object.keys(stored.offsets));
       },
     );
-
-    test('its offset keeps out a config without the SQL store while dead letters wait', async () => {
-      const stored = configs['deadLetters and Redis'] ?? expect.fail('no such config');
-      const { db, raw } = await restoreConfigured(await database(kind), stored);
-      await using storeless = new ConfiguredPipeline(db, 'none', raw).define();
-      await expect(storeless.start()).rejects.toThrow('have events in its dead-letter table');
-    });
   });
 });

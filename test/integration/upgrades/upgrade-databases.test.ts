@@ -1,4 +1,4 @@
-import type { Offset } from '@strandline/core';
+import { WITHOUT_STORE, type Offset } from '@strandline/core';
 import { insertEvent, type Executor } from '@strandline/outbox';
 import {
   databaseKinds,
@@ -31,6 +31,7 @@ async function withDatabase(kind: DatabaseKind, use: (db: GoldenDatabase) => Pro
     await use(db);
   } finally {
     await own.pool.query(`drop database ${DATABASE}`);
+    await own.pool.query(`drop database if exists strandline_${DATABASE}`);
   }
 }
 
@@ -48,6 +49,8 @@ const LOCAL_FIELDS = new Set([
   'readTo',
   'readAt',
   'lastEvent',
+  'ownerAddress',
+  'ownerServer',
 ]);
 
 /** An offset of this server, with exactly the identity fields that the release stored. */
@@ -55,7 +58,7 @@ function asStoredBy(golden: Offset, live: Offset | undefined): Offset {
   if (live === undefined) return expect.fail('no offset');
   // The live pipeline has read no event.
   const local: Offset['identity'] = { lastEvent: live.watermark, ...live.identity };
-  // Its pipeline has no SQL store either, and would be refused while dead letters wait. `upgrade-configs` tests that.
+  // It stands for a pipeline without a SQL store, for which no dead letters wait.
   const { lettersWait: _, ...identity } = golden.identity;
   const fields = Object.entries(identity).map(([field, value]): [string, string] => [
     field,
@@ -82,15 +85,17 @@ describe.each(releases())('release %s', (release) => {
         const deliveries: Delivery[] = [];
         const effects: string[] = [];
         const inbox = db.inbox((_, { key }) => effects.push(key));
-        const define = (): strandline.Pipeline =>
+        const define = (options: Partial<strandline.PipelineOptions> = {}): strandline.Pipeline =>
           strandline.definePipeline({
             ...presetPipeline(db, storage),
+            ...options,
             async handle(event, ctx) {
               await inbox(event, ctx);
               deliveries.push(deliveryOf(event, ctx));
             },
           });
-        await using first = define();
+        const source = Object.assign(presetPipeline(db, storage).source, { [WITHOUT_STORE]: true });
+        await using first = define({ source });
         await first.start();
         await first.bookmarks.create(REPLAY.from.bookmark);
         await first.stop();
@@ -101,6 +106,7 @@ describe.each(releases())('release %s', (release) => {
         const executor: Executor = { dialect: kind, run: (sql, values) => db.run(sql, values) };
         await insertEvent(executor, { key: 'new', type: 'order.paid' });
         await using upgraded = define();
+        expect(await strandline.setup(upgraded)).toMatchObject({ complete: true });
         await upgraded.start();
         await waitUntil('all are delivered', () => deliveries.length > golden.deliveries.length);
         expect(deliveries).toEqual(expect.arrayContaining([...golden.deliveries]));
@@ -114,9 +120,12 @@ describe.each(releases())('release %s', (release) => {
         await expect(replay.finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
         const range = savedRange(golden.interruptedReplay, REPLAY.as);
         const { asked, after } = savedRange(storage.get(REPLAY.as) ?? expect.fail('no offset'), REPLAY.as);
-        // The generator's pipeline had a SQL store, for which the key is saved as a digest.
+        // Older releases saved the key itself, which is now saved as a digest.
         const settings = { name: PIPELINE, logKeys: 'hashed', deadLetters: undefined } as const;
-        expect(comparableRequest(range.asked, asked.replace(after, range.after), settings)).toBe(range.asked);
+        const hasKey = range.asked.includes(JSON.stringify(REPLAY.key));
+        expect(asked.replace(after, range.after)).toBe(
+          hasKey ? comparableRequest('', range.asked, settings) : range.asked,
+        );
 
         const request = { pipeline: PIPELINE, signal: new AbortController().signal, log: new TestLog() };
         const log = await db.source({ preset: 'strandline' }, 'now').inspect(request);

@@ -25,7 +25,9 @@ describe.each(releases('postgres-environments'))('environments of release %s', (
       await restoreTables(golden.db, prepared);
       await deliver(golden, 3);
       expect(golden.live).toEqual(['1', '2', '3']);
-      expect([...golden.storage.keys()]).toEqual([await golden.newOffsetName()]);
+      expect([...golden.storage.keys()].map((name) => name.replace(/\.\w{8}$/, ''))).toEqual([
+        await golden.newOffsetName(),
+      ]);
       expect(await slotsOf(golden.db)).toEqual(slots);
       expect(await verified(golden)).toMatchObject({ verdict: 'complete', rows: 3, delivered: 3 });
     });

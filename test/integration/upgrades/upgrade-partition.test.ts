@@ -10,7 +10,7 @@ import { restoreOffsets } from './upgrade-stage.js';
 const database = ownDatabases();
 
 describe.each(releases('partition'))('a Kafka partition of release %s', (release) => {
-  test('keeps out a config without the SQL store until its dead letter is handled', async () => {
+  test('keeps its dead letter in front of the later events of its key', async () => {
     const stored = fixture(release, 'partition');
     const [db, kafka] = [await database('postgres'), await testKafka()];
     onTestFinished(() => kafka[Symbol.asyncDispose]());
@@ -27,12 +27,6 @@ describe.each(releases('partition'))('a Kafka partition of release %s', (release
     );
     for (const statement of dump) await db.run(statement);
     const golden = new PartitionPipeline(db, await restoreOffsets(db.library, raw), kafka, topic);
-    {
-      await using storeless = golden.define({ deadLetters: undefined as never });
-      await expect(Promise.all([storeless.finished, storeless.start()])).rejects.toThrow(
-        'have events in its dead-letter table',
-      );
-    }
     await using pipeline = golden.define();
     await pipeline.start();
     await pipeline.retryAll();

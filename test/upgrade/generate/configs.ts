@@ -26,10 +26,8 @@ export async function configsFixture(stage: Stage): Promise<ConfigsFixture> {
   try {
     return {
       'defaults 0.7 and Redis': await inRedis('0.7'),
-      'defaults 0.6 and files': await inFiles('0.6'),
+      'defaults 0.7 and files': await inFiles('0.7'),
       'deadLetters and Redis': await inRedis('deadLetters'),
-      'Redis alone': await inRedis('none'),
-      'files alone': await inFiles('none'),
     };
   } finally {
     client.disconnect();
@@ -37,7 +35,7 @@ export async function configsFixture(stage: Stage): Promise<ConfigsFixture> {
 }
 
 /**
- * Rows 1 and 4 were delivered. The key held is held, and the pipeline is paused. With a SQL store, 2 and 3 are dead letters, of which
+ * Rows 1 and 4 were delivered. The key held is held, and the pipeline is paused. 2 and 3 are dead letters, of which
  * the first is `DELICATE`.
  */
 async function paused(golden: ConfiguredPipeline): Promise<ConfiguredFixture> {
@@ -46,12 +44,10 @@ async function paused(golden: ConfiguredPipeline): Promise<ConfiguredFixture> {
   await using pipeline = golden.define();
   await pipeline.start();
   await golden.insert({ 1: 'a' });
-  if (config !== 'none') {
-    golden.failing = ['2'];
-    await db.run(`insert into outbox values (2, '${DELICATE.key}', 'changed', '${DELICATE.payload}')`);
-    await golden.insert({ 3: DELICATE.key });
-    await untilParked(pipeline, 2);
-  }
+  golden.failing = ['2'];
+  await db.run(`insert into outbox values (2, '${DELICATE.key}', 'changed', '${DELICATE.payload}')`);
+  await golden.insert({ 3: DELICATE.key });
+  await untilParked(pipeline, 2);
   await golden.insert({ 4: 'a' });
   await golden.untilHandled(1, 4);
   await pipeline.control.hold('held', { by: 'operator', note: 'a customer asked' });

@@ -12,12 +12,12 @@ const YAML = `x-common: &common
 pipelines:
   - <<: *common
     name: yaml-postgres
-    defaults: '0.6'
+    defaults: '0.7'
     source:
       postgres: { url: 'postgres://localhost/shop', outbox: { preset: strandline } }
   - <<: *common
     name: yaml-unquoted
-    defaults: 0.6
+    defaults: 0.7
     source:
       mysql: { url: 'mysql://localhost/shop', outbox: { preset: strandline } }
   - <<: *common
@@ -32,7 +32,7 @@ pipelines:
       mysql: { url: 'mysql://localhost/shop', outbox: { preset: strandline } }
   - <<: *common
     name: yaml-overridden
-    defaults: '0.6'
+    defaults: '0.7'
     source:
       postgres: { url: 'postgres://localhost/shop', outbox: { preset: strandline } }
     deadLetters:
@@ -42,7 +42,7 @@ pipelines:
     onMistake: warn
   - <<: *common
     name: yaml-kafka
-    defaults: '0.6'
+    defaults: '0.7'
     source:
       kafka: { brokers: 'localhost:9092', topic: orders, start: earliest }
     deadLetters:
@@ -74,7 +74,7 @@ export async function defaultsFixture(checkout: string): Promise<DefaultsFixture
     'config/schema.js',
   );
   const library = await released<DefaultsParts['library']>(checkout, 'strandline');
-  const configs = { yaml: YAML.split('\n'), sets: ['0.6', '0.7'] } as const;
+  const configs = { yaml: YAML.split('\n'), sets: ['0.7'] } as const;
   return {
     ...configs,
     options: await optionsWithDefaults(
