@@ -52,7 +52,8 @@ export type PipelineErrorCode =
    * On MySQL and MariaDB, also: the config names the outbox or the SQL store of
    * another database than its URL does. Name the table without its database. Also: this database may have replaced one in which
    * the pipeline has run, or `testPipeline` was given one in which it has. Also: the offset is being saved from another server. Give a
-   * copy its own `keyPrefix`, or declare a failover with `strandline verify --repair --failover`.
+   * copy its own `keyPrefix`, or declare a failover with `strandline verify --repair --failover`. Also: the pipeline has run
+   * with an earlier release, and needs `strandline setup`.
    */
   | 'PIPELINE_IDENTITY'
   /**

@@ -102,6 +102,13 @@ async function setUp(shop: Shop, args = shop.setup): Promise<void> {
   expect(text).not.toMatch(/first start of|outbox was empty/i);
 }
 
+/** The statements that a set-up leaves to an administrator. */
+async function manualSteps(shop: Shop, args: string): Promise<string[]> {
+  const { text } = await shop.ask('current', `${args} --json`);
+  const { steps } = JSON.parse(text) as { steps: { text: string; optional?: true }[] };
+  return steps.filter(({ optional }) => !optional).map((step) => step.text);
+}
+
 /** Frees the keys that `stall` has stopped, and asks the oracle. */
 async function finish(shop: Shop): Promise<void> {
   shop.fixBug();
@@ -212,9 +219,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     const [names, setup] = [await shop.names(), `setup --url ${shop.roleUrl()}`];
     expect((await shop.ask('current', setup)).text).toContain('The set-up is not finished');
     expect(await shop.refusal()).toContain(NOT_SET_UP);
-    const { text } = await shop.ask('current', `${setup} --json`);
-    const { steps } = JSON.parse(text) as { steps: { text: string; optional?: true }[] };
-    await host.sql(shop.name, ...steps.filter(({ optional }) => !optional).map((step) => step.text));
+    await host.sql(shop.name, ...(await manualSteps(shop, setup)));
     await setUp(shop, setup);
     await stop(process);
     await shop.written();
@@ -326,26 +331,36 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
   });
 
   if (kind === 'mysql')
-    test("a replica's reader continues once deadLetters names a writable server", async () => {
-      const primary = owned(await MysqlHost.start(kind, { gtids: true }));
-      const { shop } = await newShop(primary, {});
-      await shop.ask('0.7.0', shop.setup);
-      const replica = owned(await primary.startReplica());
-      await replica.sql(undefined, 'set global super_read_only = on');
-      shop.variables['STRANDLINE_DATABASE_URL'] = shop.roleUrl(replica);
-      await shop.command('0.7.0', 'offsets set now --yes');
-      const process = await deliver(shop);
+    test.for(['the primary', 'another server'])(
+      "a replica's reader continues with deadLetters on %s",
+      async (where) => {
+        const primary = owned(await MysqlHost.start(kind, { gtids: true }));
+        const { shop } = await newShop(primary, {});
+        await shop.ask('0.7.0', shop.setup);
+        const replica = owned(await primary.startReplica());
+        await replica.sql(undefined, 'set global super_read_only = on');
+        shop.variables['STRANDLINE_DATABASE_URL'] = shop.roleUrl(replica);
+        await shop.command('0.7.0', 'offsets set now --yes');
+        const process = await deliver(shop);
 
-      expect(await shop.refusal()).toContain('name deadLetters on a writable server');
-      await host.createDatabase(shop.name);
-      const url = host.appUrl(shop.name);
-      shop.configure('current', {
-        pipeline: `deadLetters: strandline.deadLetters({ mysql: { url: '${url}' } }),`,
-      });
-      await setUp(shop, 'setup');
-      await stop(process);
-      await shop.written();
-      await shop.start('current');
-      await shop.expectEachOnce();
-    });
+        const schema = `schema: 'strandline_${shop.name}'`;
+        expect(await shop.refusal()).toContain(`deadLetters({ mysql: { url }, ${schema} })`);
+        const onPrimary = where === 'the primary';
+        const options = onPrimary
+          ? `mysql: { url: '${shop.roleUrl()}' }, ${schema}`
+          : `mysql: { url: '${host.appUrl(shop.name)}' }`;
+        shop.configure('current', { pipeline: `deadLetters: strandline.deadLetters({ ${options} }),` });
+        if (onPrimary) {
+          await primary.sql(shop.name, ...(await manualSteps(shop, 'setup')));
+          // 0.7.0 reads the replica, which then has the grants too.
+          await shop.delivers('0.7.0');
+        } else await host.createDatabase(shop.name);
+        expect(await shop.refusal()).toContain(NOT_SET_UP);
+        await setUp(shop, 'setup');
+        await stop(process);
+        await shop.written();
+        await shop.start('current');
+        await shop.expectEachOnce();
+      },
+    );
 });
