@@ -91,8 +91,7 @@ export function inEnvironment(pipeline: string, parts: Parts, isStoreImplied: bo
       formerOffsets: async () => findFormerOffsets(pipeline, await list(), deadLetters.checkpoints, witness),
       settleName: () => names.settle(),
       hasPlainName: async () => (await names.scope(pipeline)) === PLAIN,
-      // `setup` is only for a pipeline that reads a table.
-      awaitsSetup: async () => database.settings().tables.length > 0 && names.awaitsSetup(),
+      awaitsSetup: () => names.awaitsSetup(),
       keepPlainName: () => names.keepPlain(),
       pinnedName: async (name) =>
         name.includes(SEPARATOR) ? name : name + SEPARATOR + (await names.scope(name)),
