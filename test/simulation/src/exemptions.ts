@@ -34,7 +34,7 @@ export const EXEMPTIONS = {
   erasedWithoutHistory: {
     page: 'docs/guides/changing-events.md',
     sentence:
-      'A process without `history` does not know of erasures, and delivers whatever it reads from the log.',
+      'A process of 0.7.0 without a history does not know of erasures, and delivers whatever it reads from the log.',
     neededBy: ['recovery', 'a process without a history read an erased event again'],
   },
   changedErasedRow: {
@@ -171,7 +171,8 @@ export const EXEMPTIONS = {
   // Recovery
   beforeHistory: {
     page: 'docs/reference/promises.md',
-    sentence: 'Rows that are older than the history, or committed while it was off, are not checked.',
+    sentence:
+      'Rows that are older than the history, or that a process of 0.7.0 delivered without one, are not checked.',
     neededBy: ['recovery', 75],
   },
   deletedWithoutTrace: {

@@ -68,29 +68,29 @@ export class Client {
     this.#recordsHistory = world.hasHistory || name !== PIPELINE;
     this.#world = world;
     this.#store = { code: 'LETTERS_UNAVAILABLE', failing: () => 0 };
-    this.pipeline = pipelineOf(
-      parsePipelineOptions({
-        name,
-        source: new RecoverySource(world, process),
-        offsets: process.remote(
-          { code: 'OFFSETS_UNAVAILABLE', failing, served: replaced },
-          () => offsets.store,
-        ),
-        deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing, served }, () => store),
-        ...((world.hasHistory || name !== PIPELINE) && { history }),
-        ...(world.hasHistory && name === PIPELINE && { onGap: setup.onGap }),
-        ...(setup.onReplayStart && { onReplayStart }),
-        handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
-        handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
-        onFailure: setup.onFailure,
-        ...(setup.overflows && { maxPerKey: 2, overflow: 'park' as const }),
-        onUndeliverable: 'park',
-        breaker: false,
-        parking: { poll: 250, schedule: null },
-        drainTimeout: 500,
-        log: world.loggerOf(process),
-      }),
-    );
+    const config = parsePipelineOptions({
+      name,
+      source: new RecoverySource(world, process),
+      offsets: process.remote(
+        { code: 'OFFSETS_UNAVAILABLE', failing, served: replaced },
+        () => offsets.store,
+      ),
+      deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing, served }, () => store),
+      history,
+      ...(world.hasHistory && name === PIPELINE && { onGap: setup.onGap }),
+      ...(setup.onReplayStart && { onReplayStart }),
+      handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
+      handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
+      onFailure: setup.onFailure,
+      ...(setup.overflows && { maxPerKey: 2, overflow: 'park' as const }),
+      onUndeliverable: 'park',
+      breaker: false,
+      parking: { poll: 250, schedule: null },
+      drainTimeout: 500,
+      log: world.loggerOf(process),
+    });
+    // A process of 0.7.0 may have no history, although its store keeps one.
+    this.pipeline = pipelineOf(this.#recordsHistory ? config : { ...config, history: undefined });
   }
 
   /** The live handler. Its effect is a write to the SQL store, as with an inbox. */
