@@ -1,4 +1,5 @@
 import { startReplica, type MysqlServer } from '@strandline/servers';
+import { deadLetters } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { bothKinds } from '../shared/mysql-follower.js';
 import { InitProject } from '../shared/mysql-init-project.js';
@@ -27,19 +28,18 @@ describe.each(bothKinds)('the reader of a replica of %s', (kind) => {
     await using app = await InitProject.create(primary);
     const refused = async (): Promise<void> => {
       await replica.catchUp();
-      app.port = replica.port;
+      [app.server, app.port] = [primary, replica.port];
       await app.start();
       expect((await app.failure('LETTERS_UNAVAILABLE')).remedy).toContain(
         `deadLetters({ mysql: { url }, schema: 'strandline_${app.name}' })`,
       );
-      app.port = null;
+      [app.server, app.port] = [replica, null];
     };
     await refused();
     await app.deliver(1);
     await app.insert(2);
     await refused();
 
-    app.server = replica;
     await app.start();
     await app.insert(3);
     await app.delivered(1, 2, 3);
@@ -48,10 +48,11 @@ describe.each(bothKinds)('the reader of a replica of %s', (kind) => {
     expect(await hasOwnWrites(app, replica)).toBe(false);
   });
 
-  test('begins there as the error says, and warns only if it writes to a writable one', async () => {
+  test('without a set-up begins as the error says, and warns only if it writes to a writable one', async () => {
     const primary = await primaries.fresh(kind);
     await using replica = await startReplica(primary, { origin: 'local' });
     await using app = await InitProject.create(primary);
+    await app.loseStore();
     await replica.catchUp();
     app.server = replica;
     await app.start();
@@ -87,7 +88,13 @@ test('a Postgres standby cannot be read, and the primary then continues', async 
   const { url = '' } = app.options;
 
   await app.start({ url: url.replace(new URL(primary.url).host, new URL(standby.url).host) });
+  expect((await app.failure('LETTERS_UNAVAILABLE')).remedy).toMatch(
+    /^Check that the address leads to a writable primary\. A/,
+  );
+  app.settings = { deadLetters: deadLetters({ postgres: { url }, schema: 'strandline' }) };
+  await app.start();
   expect((await app.failure('PG_READ_ONLY')).remedy).toMatch(/^Connect to the primary/);
+  app.settings = {};
   await app.start({ url });
   await app.delivers(1, 2);
 });
