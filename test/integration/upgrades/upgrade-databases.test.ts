@@ -58,9 +58,11 @@ function asStoredBy(golden: Offset, live: Offset | undefined): Offset {
   if (live === undefined) return expect.fail('no offset');
   // The live pipeline has read no event.
   const local: Offset['identity'] = { lastEvent: live.watermark, ...live.identity };
-  // It stands for a pipeline without a SQL store, for which no dead letters wait.
-  const { lettersWait: _, ...identity } = golden.identity;
-  const fields = Object.entries(identity).map(([field, value]): [string, string] => [
+  // It stands for a pipeline without a SQL store. `upgrade-configs` has the offsets that rely on one.
+  const own = Object.entries(golden.identity).filter(
+    ([field]) => !['checkpoint', 'ahead', 'lettersWait'].includes(field),
+  );
+  const fields = own.map(([field, value]): [string, string] => [
     field,
     LOCAL_FIELDS.has(field) ? (local[field] ?? expect.fail(`no ${field}`)) : value,
   ]);

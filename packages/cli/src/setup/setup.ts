@@ -189,17 +189,17 @@ export class Setup {
     // Until the grants are complete, the start must go on asking for a set-up.
     if (!this.isApplied) return found !== 'has run';
     try {
-      const isPlain = await one.keepPlainName(isAsked);
-      if (isPlain && found !== 'has run')
-        this.#notes.push(
-          `The pipeline ${one.name} has run with an earlier release, and continues where it is. If it has run without deadLetters, stop all of its processes before you start a new one.`,
-        );
-      return isPlain;
+      if (!(await one.keepPlainName(isAsked))) return false;
+      if (found === 'has run') return true;
+      await one.checkFirstStart(new AbortController().signal);
+      this.#notes.push(
+        `The pipeline ${one.name} has run with an earlier release, and continues where it is. If it has run without deadLetters, stop all of its processes before you start a new one.`,
+      );
     } catch (error) {
       if (!(error instanceof StrandlineError)) throw error;
       this.refusals.set(one.name, error);
-      return true;
     }
+    return true;
   }
 
   async #drawLine(
