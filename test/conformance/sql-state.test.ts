@@ -1,14 +1,10 @@
 import { databaseKinds, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
-import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
+import { deadLetters, definePipeline, memoryOffsets, type Pipeline } from 'strandline';
+import { memorySource } from 'strandline/testing';
 import { controlCases } from './control-cases.js';
 import { describeSuite } from './describe-suite.js';
 import { instanceCases } from './instance-cases.js';
 import { casesOf } from './state-suite.js';
-
-const source = postgres({
-  url: 'postgres://unused/unused',
-  outbox: { table: 'outbox', id: 'id', key: 'key' },
-});
 
 for (const kind of databaseKinds) {
   const setUp = async () => {
@@ -17,7 +13,7 @@ for (const kind of databaseKinds) {
     const open = (): Pipeline => {
       const pipeline = definePipeline({
         name: 'shop',
-        source,
+        source: memorySource(),
         // Each has an offset store of its own, so what they share can only be in the tables.
         offsets: memoryOffsets(),
         deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: db.url } }),

@@ -49,7 +49,8 @@ function withoutTables({ offsets, deadLetters, logKeys }: Parts): PipelineOffset
       'Implement StateStore from strandline/adapter, or use deadLetters() from strandline.',
     );
   const memory = new MemoryState(() => performance.now());
-  return withState(offsets, { controls: memory.controls(), instances: memory.instances() });
+  const run = <T>(_: string, work: () => T): Promise<T> => Promise.resolve(work());
+  return withState(offsets, { controls: memory.controls(run), instances: memory.instances(run) });
 }
 
 /** Checks the tables before the first write, and again after a failure. */

@@ -139,9 +139,12 @@ export class InstanceReporter {
 
   #missed(error: unknown): void {
     this.#failures += 1;
-    this.#options.log[this.#failures === WARN_AFTER ? 'warn' : 'debug'](
-      { ...problemWarning('SQL_STORE_UNWRITABLE'), ...(error !== null && errorWarning(error)) },
-      "Cannot write to the SQL store; this process's status report is missing there.",
-    );
+    const [{ log }, fields] = [this.#options, error === null ? {} : errorWarning(error)];
+    if (this.#failures !== WARN_AFTER) log.debug(fields, "this process's status report was not written");
+    else
+      log.warn(
+        { ...problemWarning('SQL_STORE_UNWRITABLE'), ...fields },
+        "Cannot write to the SQL store; this process's status report is missing there.",
+      );
   }
 }

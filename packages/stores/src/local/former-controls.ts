@@ -18,12 +18,14 @@ const record = z.object({
 export function formerControls(inDirectory: InDirectory): FormerControls {
   return {
     load: (pipeline) => inDirectory(pipeline, (directory) => newest(directory, pipeline)),
-    remove: (pipeline, read) => inDirectory(pipeline, (directory) => remove(directory, read.revision)),
+    remove: (pipeline, read) =>
+      inDirectory(pipeline, (directory) => remove(directory, pipeline, read.revision)),
   };
 }
 
 /** Also deletes the status reports of those releases, which only a later report would have deleted. */
-async function remove(directory: string, revision: number): Promise<void> {
+async function remove(directory: string, pipeline: string, revision: number): Promise<void> {
+  if ((await newest(directory, pipeline)).revision !== revision) return;
   // The oldest goes first, so that a crash cannot make it the current one.
   for (const one of (await revisionsIn(directory)).sort((a, b) => a - b))
     if (one <= revision) await removeFile(fileOf(directory, one));

@@ -4,8 +4,6 @@ import type { InstanceReport, InstanceStore } from './instances.js';
 /** Runs `work`, or rejects if the store cannot be used for the pipeline. */
 type Run = <T>(pipeline: string, work: () => T) => Promise<T>;
 
-const unchecked: Run = (_, work) => Promise.resolve(work());
-
 /** The pause, holds and status reports of pipelines that have no SQL store, as in tests. */
 export class MemoryState {
   readonly #controls = new Map<string, Controls>();
@@ -20,7 +18,7 @@ export class MemoryState {
     this.#now = now;
   }
 
-  controls(run: Run = unchecked): ControlStore {
+  controls(run: Run): ControlStore {
     const stored = (pipeline: string): Controls => this.#controls.get(pipeline) ?? NO_CONTROLS;
     return {
       load: (pipeline) => run(pipeline, () => stored(pipeline)),
@@ -35,7 +33,7 @@ export class MemoryState {
     };
   }
 
-  instances(run: Run = unchecked): InstanceStore {
+  instances(run: Run): InstanceStore {
     const current = (pipeline: string) =>
       [...(this.#reports.get(pipeline) ?? [])].filter(([, { until }]) => until > this.#now());
     return {
