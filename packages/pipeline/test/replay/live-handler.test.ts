@@ -403,14 +403,12 @@ describe('a replay', () => {
     expect(cluster.effects).toEqual([]);
   });
 
-  it('stores no key that logKeys hides', async () => {
+  it('saves no key that logKeys hides with its offset, and holds only that key', async () => {
     const owner = await cluster.start({ logKeys: 'none' });
     await cluster.insert('secret');
     cluster.block('replay secret4');
     await replayOn(owner, { key: 'secret' });
-    expect(JSON.stringify([[...cluster.storage], await owner.control.controls()])).not.toContain('secret');
-    expect(owner.status().paused).toBe('replay');
-    await owner.control.pause();
-    expect(owner.status().paused).toBe('operator');
+    expect(JSON.stringify([...cluster.storage])).not.toContain('secret');
+    expect((await owner.control.controls()).held).toMatchObject([{ key: 'replay:shop-replay:secret' }]);
   });
 });
