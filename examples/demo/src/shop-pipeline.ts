@@ -87,9 +87,7 @@ function handling(
   return {
     name: settings.pipeline,
     offsets: offsetsOf(settings),
-    ...(faults === null
-      ? {}
-      : { handlerTimeout: HANDLER_TIMEOUT, retry: { attempts: 100 } }),
+    ...(faults === null ? {} : { handlerTimeout: HANDLER_TIMEOUT, retry: { attempts: 100 } }),
     handle: shopHandler({ ...options, faults }),
   };
 }

@@ -158,6 +158,8 @@ export function configurationPage(types: SourceTypes): string {
   requireNone(
     'No section of the page has the options of',
     [...types.optionsOfFunctions('Pipeline')]
+      // Only `strandline doctor` calls these.
+      .filter(([name]) => !name.startsWith('diagnose'))
       .filter(([, options]) => options.some((option) => tables.ownerOf(option) === undefined))
       .map(([name]) => name),
   );

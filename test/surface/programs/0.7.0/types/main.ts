@@ -38,7 +38,10 @@ inbox(pool, (tx, { id }) => tx.query<{ n: number }>('', [id]));
 // Routes
 route({ Paid: ({ payload }) => payload.cents }, { schemas, unknown: ({ id }) => id });
 route({ Paid: { schema: schemas.Paid, handle: ({ payload }) => payload.cents } }, { unknown: 'fail' });
-inbox(pool, routeEffect({ Paid: (tx, { payload }) => tx.query('', [payload.cents]) }, { schemas, unknown: 'fail' }));
+inbox(
+  pool,
+  routeEffect({ Paid: (tx, { payload }) => tx.query('', [payload.cents]) }, { schemas, unknown: 'fail' }),
+);
 // @ts-expect-error A type of the map has no route.
 route({}, { schemas, unknown: 'fail' });
 // @ts-expect-error A pool's transaction has no such method.
