@@ -39,9 +39,7 @@ test('the command exits past its table of codes only for a signal', () => {
 test('the latest release has programs', () => {
   const { version } = JSON.parse(read('package.json')) as { version: string };
   const [latest = ''] =
-    read('CHANGELOG.md')
-      .replace(`## ${version} (unreleased)`, '')
-      .match(/(?<=^## )\d\S+/m) ?? [];
+    /(?<=^## )\d\S+/m.exec(read('CHANGELOG.md').replace(`## ${version} (unreleased)`, '')) ?? [];
   const programs = PROGRAMS.filter((name) => name.startsWith(`${latest}/`));
   expect(programs, 'see test/surface/README.md').not.toEqual([]);
 });

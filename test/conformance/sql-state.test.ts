@@ -35,7 +35,7 @@ for (const kind of databaseKinds) {
 }
 
 const inMemory = () => {
-  const storage = new Map();
+  const storage = new Map<string, never>();
   return Promise.resolve({
     open: () => memoryOffsets({ storage }),
     [Symbol.asyncDispose]: () => Promise.resolve(),

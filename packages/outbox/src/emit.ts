@@ -52,7 +52,7 @@ export async function emitEvent<Schemas extends EventSchemas | undefined = undef
       key,
     );
   const id = idText(event.id, key);
-  const type = event.type === undefined ? null : typeText(event.type as string, limits, key);
+  const type = event.type === undefined ? null : typeText(event.type, limits, key);
   const payload = payloadParam(event.payload, 'json', limits, key, 'postgres') as string | null;
   if (schemas !== undefined) await checkSchema(schemas, event, payload, true);
   const headers = headersText(event.headers, await traceOf(trace ?? 'active'), limits, key, 'postgres');

@@ -102,7 +102,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
       client.release();
       return [listenersOf(pool), listenersOf(client)];
     };
-    const pipeline = await started(app.handle, '0.7');
+    const pipeline = await started(app.handle);
     expect(await state()).toEqual(['error 1,acquire 1,remove 1', 'error 2']);
     await pipeline.stop();
     // The pool has one of its own on an idle connection.

@@ -88,7 +88,7 @@ test('a bookmark is refused once the events after it have expired', async () => 
   await stage.expectRefusal({ from: { bookmark: 'old' } }, /history\.retention/);
   await stage.expectRefusal({ from: 'earliest' }, /expired/);
   expect(await stage.replayedIds({ from: 'earliest', allowIncomplete: true })).toEqual(fresh);
-  expect(await stage.define().bookmarks.diagnose?.()).toContainEqual(
+  expect(await stage.define().bookmarks.diagnose()).toContainEqual(
     expect.objectContaining({ check: 'pipeline-bookmarks', result: 'warn' }),
   );
 });

@@ -5,5 +5,5 @@ import { advise, strandline, type Remedy } from './remedy.js';
 export const RUN_SETUP: Remedy = advise`Run ${strandline('setup')}, ${AS_ADMINISTRATOR}.`;
 
 /** The remedy for a feature that needs the history. A source with an outbox table lacks it only with a user's own SQL store. */
-export const KEEP_HISTORY: string =
+export const KEEP_HISTORY =
   "Use a SQL store that keeps a history, as Strandline's own does. For a source without an outbox table, also set history.payloads to true. Recording begins at the next start.";

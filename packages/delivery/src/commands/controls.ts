@@ -84,7 +84,10 @@ export class ControlOperations implements ControlClient {
       return await this.#pause(command);
     } catch (error) {
       // The SQL store is usually in the source's database, whose outage may show first.
-      if (!(error instanceof StrandlineError) || !/^LETTERS_|^(PG|MYSQL)_UNREACHABLE$/.test(error.code))
+      if (
+        !(error instanceof StrandlineError) ||
+        !/^LETTERS_|^(PG|MYSQL)_UNREACHABLE$/.test(String(error.code))
+      )
         throw error;
       throw new StrandlineError(
         error.code,

@@ -33,7 +33,7 @@ export class OffsetsWatch {
       if (isOwner) await sqlControls.moveAgain();
     } catch (error) {
       // The SQL store and the source have problems of their own.
-      if (error instanceof StrandlineError && !error.code.startsWith('OFFSETS_')) return;
+      if (error instanceof StrandlineError && !String(error.code).startsWith('OFFSETS_')) return;
       this.#failures += 1;
       this.#log[this.#failures === WARN_AFTER ? 'warn' : 'debug'](
         errorWarning(error),

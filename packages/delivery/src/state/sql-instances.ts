@@ -26,7 +26,7 @@ export class SqlInstances implements InstanceStore {
   }
 
   async list(pipeline: string): Promise<readonly InstanceReport[]> {
-    return (await this.#store.list(pipeline)).map(({ format: _, ...report }) => aged(report));
+    return (await this.#store.list(pipeline)).map(({ format: _format, ...report }) => aged(report));
   }
 
   async report(pipeline: string, given: InstanceReport, ttl: number): Promise<void> {

@@ -3,7 +3,7 @@ import { StrandlineError } from '@strandline/core';
 import { decide } from '../../src/identity/decide.js';
 import type { Facts, Intent, LastOwner } from '../../src/identity/facts.js';
 import { judge } from '../../src/identity/judge.js';
-import { answersTo, CONFIG, OWN, type Story } from './stories.js';
+import { answersTo, OWN, type Story } from './stories.js';
 
 const DOWN = new StrandlineError('OFFSETS_UNAVAILABLE', 'The store is down.', 'Wait.', { transient: true });
 const CORRUPT = new StrandlineError('OFFSETS_CORRUPT', 'The offset is damaged.', 'Reset it.');

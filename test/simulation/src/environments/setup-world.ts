@@ -88,7 +88,7 @@ export class SetupWorld {
     await site.sleep(START);
     const rows = site.rows.length;
     const check = await this.#inProcess(site, async (pipeline) =>
-      internalsOf(pipeline)?.rehearseStart?.(new AbortController().signal),
+      internalsOf(pipeline)?.rehearseStart(new AbortController().signal),
     );
     for (const delay of [0, 30 * this.chance()]) this.#startAfter(delay);
     await site.sleep(END);
@@ -169,7 +169,7 @@ export class SetupWorld {
     this.#began = Math.min(this.#began, site.rows.length);
     const found = { wasEmpty: site.database.contents.table.size === 0, wasReset: false };
     const mayDraw = async (): Promise<boolean> =>
-      (await internals?.checkFirstStart?.(signal).catch(() => false)) === true;
+      (await internals?.checkFirstStart(signal).catch(() => false)) === true;
     const reader = { source, signal, log: site.loggerOf(process), isBinding: true, mayDraw };
     const record = await recordSetup(store, PIPELINE, CONFIGURED, found, reader);
     if ((record?.existing ?? null) !== null) this.#ended = Math.min(this.#ended, site.rows.length);
