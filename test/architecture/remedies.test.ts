@@ -37,10 +37,8 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
 const SPELLED_OUT: Readonly<Record<string, string>> = {
   'cli/src/config/dotenv.ts': 'The command must not get the --dotenv whose file is missing.',
   'cli/src/init/config-text.ts': 'It is a comment in the config, which serves every environment.',
-  'cli/src/init/other-environment.ts': 'The command is for each of the other environments.',
   'cli/src/init/variables.ts': 'The command is for another environment.',
   'cli/src/setup/text.ts': 'It is a comment in a migration, which serves every environment.',
-  'delivery/src/checkpoint/waiting-letters.ts': 'The commands need another config, which has the SQL store.',
   'mysql/src/snapshot/snapshot-reader.ts': 'It is an alias in a query.',
 };
 

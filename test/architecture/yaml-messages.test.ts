@@ -17,7 +17,7 @@ const NOT_SHOWN = [
   // The loader rewrites validation errors, as packages/cli/test/yaml-messages.test.ts checks.
   /^.(must be|cannot be combined|needs threads|is a routeEffect|Correct the options of|Pass a directory)/,
   // A program has misused an object.
-  /definePipeline\(\) again|A closed store|once for each pipeline|pass a review function|memoryOffsets|on a single machine|webhook\(\) posts/,
+  /definePipeline\(\) again|definePipeline itself|A closed store|once for each pipeline|pass a review function|memoryOffsets|on a single machine|webhook\(\) posts/,
   // The option is a function.
   /^'a function'$/,
   /(url|headers|password) function|Correct the function|subject is a function|receivers in webhook\(/,

@@ -26,6 +26,7 @@ function outboxEvent(n: number): OutboxEvent {
 function tailed(): { pipeline: Pipeline; asked: TailOptions[] } {
   const asked: TailOptions[] = [];
   const pipeline = {
+    resolveKey: (key: string) => Promise.resolve(key),
     async *tail(options: TailOptions) {
       asked.push(options);
       for (let n = 1; ; n += 1) yield await Promise.resolve(outboxEvent(n));

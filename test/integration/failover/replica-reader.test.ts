@@ -31,7 +31,7 @@ describe.each(bothKinds)('the reader of a replica of %s', (kind) => {
       [app.server, app.port] = [primary, replica.port];
       await app.start();
       expect((await app.failure('LETTERS_UNAVAILABLE')).remedy).toContain(
-        `deadLetters({ mysql: { url }, schema: 'strandline_${app.name}' })`,
+        `deadLetters, with the options { mysql: { url }, schema: 'strandline_${app.name}' }`,
       );
       [app.server, app.port] = [replica, null];
     };

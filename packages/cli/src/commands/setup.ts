@@ -54,7 +54,7 @@ lose, and whether it could continue, and then draws a new line. After a restore 
 --new-environment answers a first start that has found the pipeline's offset for another database of this name, or a replaced
 table. It discards nothing, and moves no line. Do not use it if production has moved here.
 
---same-environment is the other answer, if that offset is of a pipeline that an earlier release ran without a SQL store. The
+--same-environment is the other answer, if that offset is of a pipeline that ran without a SQL store before an upgrade. The
 pipeline then continues from it.
 
 Exit codes:

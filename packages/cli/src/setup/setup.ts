@@ -85,7 +85,7 @@ export class Setup {
     if (first === undefined || given.some((pipeline) => internalsOf(pipeline) === undefined))
       throw new SetupError(
         'SETUP_CHOICE',
-        'setup needs pipelines from definePipeline that read Postgres, MySQL or MariaDB.',
+        'setup needs pipelines that read Postgres, MySQL or MariaDB, and are not wrapped.',
         advise`For any other source, ${strandline('doctor')} lists what is missing.`,
       );
     const admin = await withSuffix(parseTarget(url ?? first.settings.url ?? ''));

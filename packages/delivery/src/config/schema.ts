@@ -143,7 +143,7 @@ const schema = z
   })
   .refine(({ history, deadLetters }) => history === undefined || hasMethods(deadLetters, ['history']), {
     path: ['history'],
-    error: 'needs a SQL store that keeps a history, such as deadLetters({ … })',
+    error: 'needs a SQL store that keeps a history',
   })
   .refine(
     ({ startFrom, history, source }) => !startFrom || (history && hasMethods(source, ['outbox', 'recovery'])),

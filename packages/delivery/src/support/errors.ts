@@ -53,7 +53,7 @@ export type PipelineErrorCode =
    * another database than its URL does. Name the table without its database. Also: this database may have replaced one in which
    * the pipeline has run, or `testPipeline` was given one in which it has. Also: the offset is being saved from another server. Give a
    * copy its own `keyPrefix`, or declare a failover with `strandline verify --repair --failover`. Also: the pipeline has run
-   * with an earlier release, and needs `strandline setup`.
+   * without `defaults` before an upgrade, and needs `strandline setup`.
    */
   | 'PIPELINE_IDENTITY'
   /**

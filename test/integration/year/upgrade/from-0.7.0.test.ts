@@ -344,7 +344,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
         const process = await deliver(shop);
 
         const schema = `schema: 'strandline_${shop.name}'`;
-        expect(await shop.refusal()).toContain(`deadLetters({ mysql: { url }, ${schema} })`);
+        expect(await shop.refusal()).toContain(`with the options { mysql: { url }, ${schema} }`);
         const onPrimary = where === 'the primary';
         const options = onPrimary
           ? `mysql: { url: '${shop.roleUrl()}' }, ${schema}`

@@ -92,7 +92,7 @@ export function notPrimary(
   const orReplica =
     replicaSchema === undefined
       ? ''
-      : ` To read from a replica, name the SQL store on the primary: deadLetters: deadLetters({ mysql: { url }, schema: '${replicaSchema}' }).`;
+      : ` To read from a replica, name the SQL store on the primary: add deadLetters, with the options { mysql: { url }, schema: '${replicaSchema}' }.`;
   return new LettersError(
     'LETTERS_UNAVAILABLE',
     `The dead-letter table at ${name} is unavailable: ${problem}.`,
