@@ -9,7 +9,7 @@ export type { SetupOptions, SetupReport } from './report.js';
  * stop a pipeline afterwards unless you start it.
  *
  * Throws a `SETUP_` error. If a step needs another user or a restart, it resolves with `complete: false`. It also does
- * if it cannot draw the starting line. It asks the offset store whether a pipeline has run with an earlier release.
+ * if it cannot draw the starting line. It asks the offset store only if the outbox has rows.
  */
 export async function setup(
   pipelines: Pipeline | readonly Pipeline[],

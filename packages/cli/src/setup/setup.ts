@@ -62,7 +62,7 @@ interface Target {
 export class Setup {
   /** Called before a statement gives a role its password. */
   beforeNewRole: (() => void) | undefined;
-  /** A pipeline that is getting its first SQL store has run, but only the offset store knows. */
+  /** A pipeline that is getting its first SQL store has run, but only the offset store knows. Only the command sets this. */
   hasOffset: ((pipeline: Pipeline) => Promise<boolean>) | undefined;
   /** The pipelines that have got no starting line: why their start would stop, or null if a note says why. */
   readonly refusals = new Map<string, Error | null>();
@@ -156,7 +156,7 @@ export class Setup {
       if (resets) wasReset.add(one);
     }
     for (const [one, choice] of this.#choices(false)) {
-      const mayBeOlder = knowsLogin && !wasReset.has(one);
+      const mayBeOlder = knowsLogin && !wasReset.has(one) && (await this.#mayAskOffsets(choice));
       if (!mayBeOlder || !(await this.#upgrade(one, isNew, isSame)))
         await this.#drawLine(one, choice, knowsLogin, { wasReset: wasReset.has(one), isNew });
     }
@@ -173,6 +173,15 @@ export class Setup {
       here.push(...script.here, ...inboxSteps(inboxes));
     }
     return { anywhere: withoutRepeats(anywhere), here: withoutRepeats(here) };
+  }
+
+  /**
+   * A test calls `setup()` on an empty outbox and never stops the pipeline, so a connection to Redis would keep its process alive. A
+   * pipeline of an earlier release loses nothing by that: its start still asks for the command.
+   */
+  async #mayAskOffsets(choice: Choice): Promise<boolean> {
+    if (this.hasOffset !== undefined) return true;
+    return !(await this.#target.server.isEmpty(tablesOf(choice)).catch(() => true));
   }
 
   /** Lets a pipeline continue that an earlier release has run under its plain name. False if it is surely no such pipeline. */
