@@ -64,7 +64,9 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
     }),
     storeSchema: ownDatabaseOf,
     store: (place) =>
-      impliedStore({ mysql: address, schema: place === 'own' ? ownDatabaseOf(application) : application }),
+      place === 'own'
+        ? impliedStore({ mysql: address, schema: ownDatabaseOf(application) })
+        : impliedStore({ mysql: address, ...(application !== '' && { schema: application }) }),
     identify: async (request) => (await load()).identify(request),
     address: config.connection.canonicalAddress,
     runningServer: async (request) => (await load()).runningServer(request),
