@@ -1,6 +1,6 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { asReader, databaseKinds, readerOf } from '@strandline/test-kit';
-import { memoryOffsets } from 'strandline';
+import { deadLetters, memoryOffsets, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { MAPPING, TenantStage } from '../shared/tenant-stage.js';
 
@@ -98,7 +98,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await stage.addTenants('a1', 'b');
     if (kind === 'postgres')
       await stage.sql(`create publication strandline_${name} for all tables with (publish = 'insert')`);
-    const first = await stage.start(only('a*'), stage.withHistory());
+    const first = await stage.start(only('a*'));
     await stage.insert('a1:1');
     await stage.untilHandled('a1:1');
     const refusal = {
@@ -109,7 +109,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await first.stop();
 
     const others = [
-      stage.define(only('b'), { ...stage.withHistory(), offsets: memoryOffsets() }),
+      stage.define(only('b'), { offsets: memoryOffsets() }),
       kind === 'postgres'
         ? stage.define({ outboxes: null, outbox: only('b').outboxes })
         : // The first pipeline's table is hidden from this user.
@@ -121,7 +121,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     });
 
     await stage.define(only('b')).offset.set({ position: stage.savedOffset(name)?.watermark ?? '' });
-    await stage.start(only('b'), stage.withHistory());
+    await stage.start(only('b'));
     await stage.insert('a1:2', 'b:1');
     await stage.untilHandled('b:1');
     expect(stage.ids).toEqual(['a1:1', 'b:1']);
@@ -170,7 +170,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
   test('verify, repair, doctor, prune and destroy tell equal ids of different tables apart', async () => {
     await using stage = await TenantStage.create(kind);
     await stage.addTenants('a', 'b');
-    const define = (): ReturnType<TenantStage['define']> => stage.define({}, stage.withHistory());
+    const define = (): Pipeline => stage.define();
     const first = define();
     await first.start();
     await stage.insert('a:1', 'b:2');
@@ -200,27 +200,41 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
 
     const items = await define().destroy();
     expect(items.filter(({ outcome }) => outcome !== 'removed')).toEqual([]);
-    const plain = await stage.start();
-    expect((await plain.prune({ keep: 0, patience: 60_000 })).figures.rowsDeleted).toBe(4);
+    const withPayloads = await stage.start({}, { history: { payloads: true } });
+    expect((await withPayloads.prune({ keep: 0, patience: 60_000 })).figures.rowsDeleted).toBe(4);
   });
 
   test('a replay restores the rows of each table', async () => {
     await using stage = await TenantStage.create(kind);
     await stage.addTenants('a', 'b');
-    const pipeline = await stage.start({}, stage.withHistory());
+    const pipeline = await stage.start();
     await stage.insert('b:1', 'a:1');
     await stage.untilHandled('a:1');
     await pipeline.stop();
-    const replay = await stage.define({}, stage.withHistory()).replay({ key: 'key', from: 'earliest' });
+    const replay = await stage.define().replay({ key: 'key', from: 'earliest' });
     await replay.finished;
     expect(stage.handled.slice(2).map(({ payload }) => payload)).toEqual([{ row: 'b:1' }, { row: 'a:1' }]);
   });
 });
 
 describe.each(['mysql', 'mariadb'] as const)('tenants on %s', (kind) => {
+  test('get a SQL store although the URL names no database', async () => {
+    await using stage = await TenantStage.create(kind);
+    await using _ = {
+      [Symbol.asyncDispose]: async () => void (await stage.sql('drop database if exists strandline_')),
+    };
+    await stage.addTenants('a');
+    await using pipeline = await stage.start({ url: stage.database.url.replace(/\/[^/]+$/, '/') });
+    await stage.insert('a:1');
+    await stage.untilHandled('a:1');
+    expect(await pipeline.deadLetters?.counts()).toMatchObject({ waiting: 0 });
+  });
+
   test('are streamed without a grant on them, and an insert that is logged as a statement stops the pipeline', async () => {
     await using stage = await TenantStage.create(kind);
-    const pipeline = await stage.start({ url: asReader(stage.database.url).replace(/\/[^/]+$/, '/') });
+    const url = asReader(stage.database.url).replace(/\/[^/]+$/, '/');
+    const store = deadLetters({ mysql: { url }, schema: `strandline_${stage.database.name}` });
+    const pipeline = await stage.start({ url }, { deadLetters: store });
     await stage.addTenants('a');
     await stage.insert('a:1');
     await stage.untilHandled('a:1');
@@ -241,6 +255,8 @@ describe('tenants on Postgres, with a role that may not alter the publication', 
     await stage.addTenants('a');
     await stage.sql(
       `create role ${readerOf(name)} login replication password '${new URL(url).password}'`,
+      'create schema strandline',
+      `grant usage, create on schema strandline to ${readerOf(name)}`,
       `create publication strandline_${name} for table ${stage.table('a')} with (publish = 'insert')`,
     );
     const publish = (tenant: string): string =>
@@ -281,19 +297,19 @@ describe('tenants on Postgres, with a role that may not alter the publication', 
       `grant usage on schema ${stage.database.name}_a to public`,
       `grant select on ${stage.table('a')} to public`,
     );
-    const pipeline = await stage.start({ url }, stage.withHistory());
+    const pipeline = await stage.start({ url });
     await stage.addTenants('b');
     await stage.insert('b:1', 'a:1');
     await expect(pipeline.finished).rejects.toThrow(/alter publication .* add table .*_b"."outbox"/);
     await stage.sql(publish('b'));
-    await expect(stage.start({ url }, stage.withHistory())).rejects.toMatchObject({
+    await expect(stage.start({ url })).rejects.toMatchObject({
       code: 'PG_PUBLICATION_CHANGED',
       message: expect.stringContaining(stage.table('b')) as string,
     });
     expect(stage.ids).toEqual([]);
-    const repair = await stage.define({}, stage.withHistory()).repair({ review: () => undefined });
+    const repair = await stage.define().repair({ review: () => undefined });
     expect(repair.state).toBe('completed');
-    await stage.start({ url }, stage.withHistory());
+    await stage.start({ url });
     await stage.insert('b:2');
     await stage.untilHandled('b:2');
     expect(stage.ids).toEqual(['a:1', 'b:1', 'b:2']);

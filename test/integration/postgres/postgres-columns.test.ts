@@ -21,14 +21,11 @@ describe('a payload in a large object', () => {
   test('is delivered by the snapshot, the stream and a replay', async () => {
     await using stage = await TenantStage.create('postgres');
     await stage.sql(TABLE, insert(1));
-    const pipeline = await stage.start(
-      { ...single, start: 'snapshot', visibility: 'logged' },
-      stage.withHistory(),
-    );
+    const pipeline = await stage.start({ ...single, start: 'snapshot', visibility: 'logged' });
     await stage.sql(insert(2, 70));
     await stage.untilHandled('70');
     await pipeline.stop();
-    const replay = await stage.define(single, stage.withHistory()).replay({ key: 'key', from: 'earliest' });
+    const replay = await stage.define(single).replay({ key: 'key', from: 'earliest' });
     await replay.finished;
     const expected = Array.from({ length: 70 }, (_, index) => [
       { n: index + 1, text: 'ë'.repeat(3000) },

@@ -142,9 +142,12 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
     expect(await e.checksums()).toEqual(before);
   });
 
-  test.each([/schema: '\w+'/g, /(?:table|schema): '[\w.]+'/g])(
-    'an environment that has run by itself is refused when it gets %s',
-    async (options) => {
+  test.each([
+    [/schema: '\w+'/g, 'no database'],
+    [/(?:table|schema): '[\w.]+'/g, 'its database'],
+  ])(
+    'an environment that has run by itself is refused when it gets %s, whose owner has recorded %s',
+    async (options, recorded) => {
       await using e = await environments(kind);
       await e.staging.init();
       for (const [service, db] of [
@@ -156,7 +159,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
         await service.untilHandled(1);
         await service.stop();
       }
-      await e.forgetRecord();
+      if (recorded === 'no database') await e.forgetRecord();
       const file = e.staging.folder.file(CONFIG);
       writeFileSync(
         file,
@@ -195,16 +198,16 @@ describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another 
     },
   );
 
-  test.each(['set now', 'reset'])('offsets %s --force moves a pipeline to another outbox', async (move) => {
+  test('offsets set --force moves a pipeline to another outbox, and a reset does not', async () => {
     await using e = await environments(kind);
     await e.live.start();
     await e.live.stop();
     e.copyConfig((text) =>
       text.replace(`'${e.liveDb.name}.`, "'").replace(e.staging.offsetsDirectory, e.live.offsetsDirectory),
     );
-    expect(await e.staging.command('offsets', ...move.split(' '), '--force', '--yes')).toMatchObject({
-      code: 0,
-    });
+    await e.staging.command('offsets', 'reset', '--force', '--yes');
+    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
+    expect(await e.staging.command('offsets', 'set', 'now', '--force', '--yes')).toMatchObject({ code: 0 });
     await e.staging.start();
     await e.insert(2, e.stagingDb);
     await e.staging.untilHandled(1);

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
+  asReader,
   databaseKinds,
   faultless,
   PipelineRuns,
@@ -11,7 +12,13 @@ import {
   waitUntil,
   watchFor,
 } from '@strandline/test-kit';
-import type { HandlerContext, OutboxEvent, Pipeline } from 'strandline';
+import {
+  deadLetters,
+  type DeadLetterStore,
+  type HandlerContext,
+  type OutboxEvent,
+  type Pipeline,
+} from 'strandline';
 import { OwnershipLostError } from 'strandline/adapter';
 import { describe, expect, test } from 'vitest';
 import { Pipelines } from '../shared/pipelines.js';
@@ -47,6 +54,15 @@ class Process {
 
 function runs(pipeline: Pipeline): () => boolean {
   return () => pipeline.status().state === 'running';
+}
+
+/** The default SQL store behind a proxy. It gives up each dead connection as soon as the sources below do. */
+function storeBehind(proxy: TcpProxy): DeadLetterStore {
+  const url = asReader(proxy.url);
+  const place = url.startsWith('postgres')
+    ? { postgres: { url }, schema: 'strandline' }
+    : { mysql: { url }, schema: `strandline_${new URL(url).pathname.slice(1)}` };
+  return deadLetters({ ...place, connectTimeout: 1_000, statementTimeout: 2_000 });
 }
 
 // take-overs.test.ts and the source conformance suite cover a takeover after a graceful stop.
@@ -139,6 +155,7 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     const [a, b] = [new Process(['stubborn']), new Process()];
     const former = await pipelines.start(a.handle, {
       source: { url: proxy.url, connectTimeout: 1_000, reconnect: { initialDelay: 20, maxDelay: 50 } },
+      deadLetters: storeBehind(proxy),
     });
     const newer = await pipelines.start(b.handle);
     const first = await outbox.insert(rowsOf('stubborn'));
@@ -185,11 +202,15 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     const [a, b] = [new Process(['slow']), new Process()];
     const former = await pipelines.start(a.handle, {
       source: { url: proxy.url, silenceTimeout, connectTimeout: 1_000 },
+      deadLetters: storeBehind(proxy),
       concurrency: 1,
     });
     const newer = await pipelines.start(b.handle);
     await outbox.insert(rowsOf('slow', 'x', 'y', 'z'));
-    await waitUntil('the rest waits', () => former.status().unsettled === 4);
+    await waitUntil(
+      'one runs, and the rest waits',
+      () => a.started.length === 1 && former.status().unsettled === 4,
+    );
 
     // The connections carry no more data, and are not closed.
     proxy.freeze();
@@ -210,7 +231,10 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     await using proxy = await TcpProxy.start(outbox.url);
     await using pipelines = new Pipelines(outbox, 'app');
     const [a, b] = [new Process(['slow', 'x']), new Process()];
-    const former = await pipelines.start(a.handle, { source: { url: proxy.url, connectTimeout: 1_000 } });
+    const former = await pipelines.start(a.handle, {
+      source: { url: proxy.url, connectTimeout: 1_000 },
+      deadLetters: storeBehind(proxy),
+    });
     const newer = await pipelines.start(b.handle);
     const [slow = ''] = await outbox.insert(rowsOf('slow', 'x'));
     await waitUntil('two are in flight', () => a.started.length === 2);

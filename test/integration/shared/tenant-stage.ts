@@ -1,7 +1,6 @@
 import type { Finding, Source } from '@strandline/core';
 import { testDatabase, testMysqlDatabase, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
-  deadLetters,
   definePipeline,
   mysql,
   postgres,
@@ -109,6 +108,7 @@ export class TenantStage extends Stage<[source?: SourceOptions, options?: Partia
       ...this.shared,
       commitInterval: 10,
       handle: this.record,
+      onReplayStart: () => undefined,
       ...options,
     });
     this.#failure = null;
@@ -120,18 +120,15 @@ export class TenantStage extends Stage<[source?: SourceOptions, options?: Partia
 
   /** The findings of `strandline doctor` about the source. */
   async diagnose(source: SourceOptions = {}): Promise<readonly Finding[]> {
-    const pipeline = this.database.name;
-    const request = { pipeline, offset: this.savedOffset(pipeline) ?? null, lag: null, log: this.log };
-    return (
-      (await this.#source(source).diagnose?.({ ...request, signal: new AbortController().signal })) ?? []
-    );
-  }
-
-  /** Pipeline options for a history in the stage's database. */
-  withHistory(): Partial<PipelineOptions> {
-    const { url } = this.database;
-    const store = deadLetters(this.kind === 'postgres' ? { postgres: { url } } : { mysql: { url } });
-    return { deadLetters: store, history: {}, onReplayStart: () => undefined };
+    const { name } = this.database;
+    await using pipeline = definePipeline({
+      name,
+      source: this.#source(source),
+      ...this.shared,
+      handle: this.record,
+    });
+    const request = { pipeline: name, offset: this.savedOffset(name) ?? null, lag: null, log: this.log };
+    return await pipeline.diagnoseSource({ ...request, signal: new AbortController().signal });
   }
 
   /** Rejects at once if the latest pipeline fails. */
