@@ -200,7 +200,11 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
 
     const items = await define().destroy();
     expect(items.filter(({ outcome }) => outcome !== 'removed')).toEqual([]);
-    const withPayloads = await stage.start({}, { history: { payloads: true } });
+    const withPayloads = await stage.start({ start: 'snapshot' }, { history: { payloads: true } });
+    await stage.until('the rows are recorded again', () => {
+      const { settled, unsaved } = withPayloads.status();
+      return settled === 4 && unsaved === 0;
+    });
     expect((await withPayloads.prune({ keep: 0, patience: 60_000 })).figures.rowsDeleted).toBe(4);
   });
 

@@ -154,7 +154,12 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     const sessions = outbox.sessionsOf('app');
     const [a, b] = [new Process(['stubborn']), new Process()];
     const former = await pipelines.start(a.handle, {
-      source: { url: proxy.url, connectTimeout: 1_000, reconnect: { initialDelay: 20, maxDelay: 50 } },
+      source: {
+        url: proxy.url,
+        silenceTimeout: 3_000,
+        connectTimeout: 1_000,
+        reconnect: { initialDelay: 20, maxDelay: 50 },
+      },
       deadLetters: storeBehind(proxy),
     });
     const newer = await pipelines.start(b.handle);
@@ -253,7 +258,8 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     a.release('slow');
 
     proxy.thaw();
-    await waitUntil('it stands by', () => former.status().state === 'standby', { deadlineMs: 15_000 });
+    // Its first query may take a dead connection from the pool, and fails only after the default `silenceTimeout` of 30 s.
+    await waitUntil('it stands by', () => former.status().state === 'standby', { deadlineMs: 45_000 });
     await outbox.insert(rowsOf('slow', 'x'));
     await waitUntil('the new owner has handled the new events', () => b.started.length === 4);
     expect(a.started).toHaveLength(2);
