@@ -148,8 +148,7 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
 }
 
 /**
- * Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether, and `PIPELINE_CONFIG` if the
- * config has no SQL store although events wait in one.
+ * Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether.
  */
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
@@ -195,7 +194,8 @@ function lostStoreRemedy(config: ProgressConfig, saved: Offset | null): Remedy {
  * | ---------------- | ------------------------------- | -------------------------------------- | ---------- | ------- | ------------ |
  * | (no offset)      | no owner                        | the first start                        | nowhere    |         |              |
  * | (no offset)      | an owner                        | the offset is lost                     | checkpoint | none    | offset store |
- * | no checkpoint    | anything                        | an operator, a repair or 0.2.0 set it  | offset     | kept    |              |
+ * | no checkpoint    | a later owner's, after a commit | a snapshot from before the SQL store   | checkpoint | none    | offset store |
+ * | no checkpoint    | anything else                   | an operator, a repair or 0.2.0 set it  | offset     | kept    |              |
  * | checkpoint A     | A                               | the normal case                        | offset     | kept    |              |
  * | checkpoint A     | B, written directly after A     | a crash between the two writes         | checkpoint | kept    |              |
  * | checkpoint A     | another newer one               | the offset store was restored          | checkpoint | none    | offset store |
@@ -213,7 +213,13 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     if (owner === null) return { ...found, behind: null };
     return { ...found, offset: checkpoint && atCheckpoint(checkpoint, owner.epoch), behind: 'offset store' };
   }
-  if (named === undefined) return { ...found, behind: null };
+  if (named === undefined) {
+    const isOld =
+      checkpoint !== null && saved.revision > 0 && parseCheckpointId(checkpoint.id).epoch > saved.epoch;
+    if (!isOld) return { ...found, behind: null };
+    const { identity, watermark, completed } = atCheckpoint(checkpoint, saved.epoch);
+    return { ...found, offset: { ...saved, identity, watermark, completed }, behind: 'offset store' };
+  }
   // Only an owner names a checkpoint, even if a claim has had to create the offset again.
   const offset = asCommitted(saved);
   if (named === checkpoint?.id) return { ...found, offset, behind: null };
