@@ -169,7 +169,7 @@ describe('strandline run', () => {
 
     expect(await command.exitCode()).toBe(1);
     expect(command.message).toMatch(
-      /^strandline: PG_NULL_KEY \(pipeline orders\)\n( {2}\S.*\n){3} {2}If .* `strandline offsets skip .* --pipeline orders`.* gives up 1 undelivered event\.\n$/,
+      /^strandline: PG_NULL_KEY \(pipeline orders\)\n( {2}\S.*\n){4} {2}- If .*'park'.*\n {2}- If .* `strandline offsets skip .* --pipeline orders`.* gives up 1 undelivered event\..*\n$/,
     );
     expect(command.stderr).toMatch(/"pipeline":"mails","msg":"stopped"/);
   });
@@ -241,7 +241,7 @@ describe('what can not start', () => {
     const command = strandline({}, '--verbose');
     expect(await command.exitCode()).toBe(1);
     expect(command.message).toMatch(/^strandline: PG_UNREACHABLE/);
-    expect(command.message).toMatch(/\n +at .*openSession /);
+    expect(command.message).toMatch(/\n +at .*withSession /);
     expect(command.message).toContain('caused by Error: connect ECONNREFUSED');
   });
 
