@@ -275,7 +275,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
   );
 
   test.runIf(kind === 'mysql')(
-    "an environment that has shared production's pipeline starts its own",
+    "an environment that has shared production's pipeline is asked, and starts its own",
     async () => {
       const [live, staging] = [
         await created(server, 'shared', ['orders'], 1),
@@ -292,7 +292,10 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       live.configure(['orders']);
       await live.ready();
       await live.pay(3);
-      await staging.ready();
+      const asked = await staging.setup();
+      expect(asked.code).toBe(1);
+      const [, command = ''] = /has only shared .*: run `strandline ([^`]+)`/.exec(asked.stdout) ?? [];
+      expect(await staging.ask(...command.split(' '), '--yes')).toMatchObject({ code: 0 });
       await staging.delivers(12, { orders: [12] });
       await live.delivers(4, { orders: [3, 4] });
     },

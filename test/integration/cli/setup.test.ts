@@ -247,7 +247,10 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         ? server.run('alter database renamed rename to renamed_new')
         : transfer('renamed', 'renamed_new', 'rename'));
       const after = environment('renamed_new');
-      await after.setUp();
+      // On MySQL the SQL store is a database of its own, which has kept its name.
+      expect(await setup(after.define(), { url: server.url('renamed_new') })).toMatchObject({
+        complete: isPostgres,
+      });
       expect(await after.refusal()).toContain('verify --repair');
       if (!isPostgres) await transfer('strandline_renamed', 'strandline_renamed_new', 'rename');
       const folder = project('renamed_new');
