@@ -68,7 +68,9 @@ describe.each(releases('yaml'))('release %s', (release) => {
       // The earlier release noted no deletions, so a table without its first row may have lost the rows of any key.
       const complete = release !== '453ab46';
       await golden.db.run('delete from outbox where id = 1');
-      expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete });
+      if (complete)
+        expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete });
+      else await expect(pipeline.replay(options)).rejects.toThrow('version 0.2.0 has expired their events');
       const rebuild = await pipeline.rebuild({ key: 'new', handler, as: 'new' });
       expect(await rebuild.finished).toMatchObject({ events: complete ? 2 : 0, complete });
     });

@@ -36,9 +36,12 @@ export async function setupRefusal({
  * @param isConfirmed an operator says that the offset of that name is this database's
  */
 export async function keepPlainName(config: PipelineConfig, isConfirmed: boolean): Promise<boolean> {
-  const [{ name, environment }, lists] = [config, listsOf(config)];
+  const [{ name, environment, deadLetters }, lists] = [config, listsOf(config)];
   if (environment === undefined) return false;
   if (lists !== undefined && (isConfirmed || (await environment.awaitsSetup()))) {
+    // Beside an offset, commands would take missing tables for dropped ones. Existing ones wait for the start, which may convert them.
+    if ((await deadLetters?.migrate?.({ apply: false }))?.from === null)
+      await deadLetters?.migrate?.({ apply: true });
     await lists.prepare();
     // `init` draws a line in an empty outbox, and so does a set-up that cannot reach the offset store.
     await removeSetup(lists, await Ledger.read(lists, name), name);

@@ -178,7 +178,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     await expectRefused(shop);
     await setUp(shop);
     expect(await shop.command('current', shop.setup)).not.toMatch(/first start of/i);
-    await shop.ask('current', 'status');
+    expect((await shop.ask('current', 'status')).text).not.toContain('strandline setup');
     await shop.written();
     expect([process.child.exitCode, await shop.effects()]).toEqual([null, paused]);
 
