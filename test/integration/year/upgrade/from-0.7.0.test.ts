@@ -282,8 +282,10 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
 
   test('after a failover behind the same address, it never skips the waiting events', async () => {
     const { shop, process } = await running(owned(await startHost(kind, { gtids: true })), plain, {});
-    await stop(process);
     const meanwhile = async (): Promise<void> => {
+      // The replica's binlog begins at its backup.
+      await shop.delivers('0.7.0');
+      await stop(process);
       await shop.written();
       await shop.stopWriting();
     };
