@@ -33,7 +33,7 @@ describe.each(databaseKinds)('bad input on %s', (kind) => {
   test('the password is wrong, and is not shown', async () => {
     const { error, written } = await refusalWith({ password: 'wrong-s3cret' });
     expect(error).toMatchObject({ code: `${prefix}_AUTHENTICATION`, transient: false });
-    if (isPostgres) expect(error.message).toMatch(/refused the login.*pg_hba\.conf/);
+    if (isPostgres) expect(error.message).toMatch(/refused the login.*pg_hba\.conf/s);
     expect(written).not.toContain('wrong-s3cret');
   });
 

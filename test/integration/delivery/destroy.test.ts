@@ -9,6 +9,7 @@ import {
   type DatabaseKind,
 } from '@strandline/test-kit';
 import {
+  deadLetters,
   definePipeline,
   inbox,
   memoryOffsets,
@@ -87,7 +88,7 @@ describe('destroy', () => {
     return outcomes(await pipeline.destroy());
   }
 
-  test('spares a shared publication and the inbox rows of others, checks the identity, and empties Redis', async () => {
+  test('spares a shared publication and the inbox rows of others and other environments, and empties Redis', async () => {
     await using db = await testDatabase();
     await using other = await testDatabase();
     await using redis = await testRedis();
@@ -95,6 +96,10 @@ describe('destroy', () => {
       await pool.query('create table outbox (id serial primary key, k text)');
     const [a, b] = [`${db.name}_a`, `${db.name}_b`];
     const handle = inbox(db.pool, () => undefined);
+    const otherStores = () => ({
+      offsets: memoryOffsets(),
+      deadLetters: deadLetters({ postgres: { url: db.url } }),
+    });
     const define = (
       name: string,
       source: Partial<PostgresOptions> = {},
@@ -116,12 +121,16 @@ describe('destroy', () => {
       await db.pool.query("insert into outbox (k) values ('x')");
       await waitUntil('both have handled it', () => first.status().settled + second.status().settled === 2);
       // An owner that does not report to this store is found by its slot.
-      await using unseen = define(a, {}, { offsets: memoryOffsets() });
+      await using unseen = define(a, {}, otherStores());
       await expect(unseen.destroy()).rejects.toMatchObject({ code: 'PG_SLOT_IN_USE' });
     }
-    await using misdirected = define(a, { url: other.url });
-    await expect(misdirected.destroy()).rejects.toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
-    await using stranger = define(a, {}, { offsets: memoryOffsets() });
+    await using otherEnvironment = define(
+      a,
+      { url: other.url },
+      { handle: inbox(other.pool, () => undefined) },
+    );
+    expect(outcomes(await otherEnvironment.destroy())).toEqual([]);
+    await using stranger = define(a, {}, otherStores());
     const seenFromAnotherStore = await waitUntil('nothing reads the log', () =>
       stranger.destroy({ dryRun: true }).catch(() => null),
     );
@@ -131,6 +140,7 @@ describe('destroy', () => {
       `removed replication slot ${a}`,
       'kept publication both',
       expect.stringMatching(/^removed inbox /),
+      expect.stringMatching(/^removed dead letters, history and state /),
       expect.stringMatching(/^removed pipeline /),
     ]);
     expect((await db.pool.query('select distinct inbox from strandline_inbox')).rows).toEqual([{ inbox: b }]);
@@ -142,18 +152,18 @@ describe('destroy', () => {
     expect(await redis.client.keys(`${redis.prefix}*`)).toEqual([]);
   });
 
-  test('on MySQL checks the identity, and removes the start record and inbox rows of a dropped outbox', async () => {
+  test('on MySQL spares other environments, and removes the start record and inbox rows of a dropped outbox', async () => {
     await using db = await testMysqlDatabase('mysql');
     await using other = await testMysqlDatabase('mysql');
     await db.pool.query('create table outbox (id bigint auto_increment primary key, k varchar(10))');
     const storage = new Map<string, Offset>();
-    const define = (url = db.url): Pipeline =>
+    const define = ({ url, pool } = db): Pipeline =>
       definePipeline({
         name: 'shop',
-        source: mysql({ url, outbox: OUTBOX, firstStart: 'now' }),
+        source: mysql({ url, outbox: OUTBOX }),
         offsets: memoryOffsets({ storage }),
         log: new TestLog(),
-        handle: inbox(db.pool, () => undefined),
+        handle: inbox(pool, () => undefined),
       });
     {
       await using pipeline = define();
@@ -161,12 +171,13 @@ describe('destroy', () => {
       await db.pool.query("insert into outbox (k) values ('x')");
       await waitUntil('it is handled', () => pipeline.status().settled === 1);
     }
-    await using misdirected = define(other.url);
-    await expect(misdirected.destroy()).rejects.toMatchObject({ code: 'MYSQL_OFFSET_FOREIGN' });
+    await using otherEnvironment = define(other);
+    expect(outcomes(await otherEnvironment.destroy())).toEqual([]);
     await db.pool.query('drop table outbox');
     expect(await destroyed(define)).toEqual([
       expect.stringMatching(/^removed start record/),
       expect.stringMatching(/^removed inbox shop/),
+      expect.stringMatching(/^removed dead letters, history and state /),
       'removed pipeline shop in memory',
     ]);
     expect(await destroyed(define)).toEqual([]);
@@ -176,13 +187,18 @@ describe('destroy', () => {
     await using topic = await KafkaShop.open(2);
     const pipeline = await topic.start();
     await topic.untilHeld([pipeline, 2]);
-    await expect(topic.define({ offsets: memoryOffsets() }).destroy()).rejects.toMatchObject({
+    const otherStores = {
+      offsets: memoryOffsets(),
+      deadLetters: deadLetters({ ...topic.store, prefix: 'other_' }),
+    };
+    await expect(topic.define(otherStores).destroy()).rejects.toMatchObject({
       code: 'KAFKA_GROUP',
     });
     await pipeline.stop();
     expect(topic.storage.size).toBe(2);
     expect(await destroyed(() => topic.define())).toEqual([
       expect.stringMatching(/^removed consumer group /),
+      expect.stringMatching(/^removed dead letters, history and state /),
       'removed pipeline shop in memory',
     ]);
     expect(await topic.committed(0)).toBeUndefined();
