@@ -3,7 +3,7 @@ import { offsetName, readerOf, type MysqlServerKind } from '@strandline/test-kit
 import type { Offset } from '@strandline/core';
 import { afterAll, describe, expect, test } from 'vitest';
 import { outboxDatabase, userWith } from '../shared/mysql-database.js';
-import { bothKinds, Follower, insert, refusal } from '../shared/mysql-follower.js';
+import { bothKinds, Follower, insert, refusal, storeOn } from '../shared/mysql-follower.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { changedUrl } from '../shared/source-app.js';
 
@@ -22,6 +22,7 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await using db = await outboxDatabase(kind);
     const nowhere = changedUrl(db.url, { pathname: '/' });
     expect(await refusal(nowhere)).toMatchObject({ code: 'MYSQL_TABLE_MISSING' });
+    expect(await refusal(nowhere, storeOn(db.url))).toMatchObject({ code: 'MYSQL_TABLE_MISSING' });
     expect(await refusal(db.url, { outbox: { ...outbox, table: 'outbocks' } })).toMatchObject({
       code: 'MYSQL_TABLE_MISSING',
     });
@@ -75,7 +76,7 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
     await using db = await outboxDatabase(kind, source.url);
     await using replica = await startReplica(source, { settings: { 'log-slave-updates': 'OFF' } });
     const url = changedUrl(db.url, { port: String(replica.port) });
-    expect(await refusal(url)).toMatchObject({ code: 'MYSQL_NOT_LOGGED' });
+    expect(await refusal(url, storeOn(db.url))).toMatchObject({ code: 'MYSQL_NOT_LOGGED' });
   });
 
   test('and one that replicates nothing is read, also by a user who may not see that it does not', async () => {

@@ -1,11 +1,11 @@
 import { problemsOf } from '@strandline/pipeline';
 import { startMariadb, startMysql, startMysqlGroup, startReplica, withConnection } from '@strandline/servers';
 import { asReader, TcpProxy, waitUntil } from '@strandline/test-kit';
-import { deadLetters, type Pipeline } from 'strandline';
+import type { Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
 import { outboxDatabase } from '../shared/mysql-database.js';
-import { Follower, insert, refusal } from '../shared/mysql-follower.js';
+import { Follower, insert, refusal, storeOn } from '../shared/mysql-follower.js';
 
 const problems = (pipeline: Pipeline): string =>
   problemsOf({ ...pipeline.status(), details: pipeline.details() })
@@ -65,7 +65,7 @@ test.each([
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     await replica.catchUp();
-    expect(await refusal(on(replica, db.url), { name: 'new' })).toMatchObject({ code });
+    expect(await refusal(on(replica, db.url), { name: 'new', ...storeOn(db.url) })).toMatchObject({ code });
 
     address.redirect(replica.url);
     address.cut();
@@ -90,7 +90,7 @@ test('a replica that reorders commits, and a balanced address, are named by heal
 
   await using reader = await Follower.start(on(replica, db.url), {
     undecidedXa: 'ignore',
-    deadLetters: deadLetters({ mysql: { url: db.url } }),
+    ...storeOn(db.url),
   });
   await reports(reader, 'SOURCE_UNSAFE the replica has parallel appliers');
   expect(await failed(reader)).toEqual(['mysql-commit-order']);

@@ -3,11 +3,16 @@ import { createServer, type AddressInfo } from 'node:net';
 import { startPgBouncer, startPostgres, type PostgresServer } from '@strandline/servers';
 import { insertRows, offsetName, rowsOf, testDatabase, uniqueName } from '@strandline/test-kit';
 import pg from 'pg';
-import type { PostgresOptions } from 'strandline';
+import { deadLetters, type PipelineOptions, type PostgresOptions } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { App, changedUrl, sqlIn } from '../shared/source-app.js';
 
 const STOPPING = { onUndeliverable: 'stop' } as const;
+
+/** With a SQL store of its own, another database is another environment, and has an offset of its own. */
+function storeOf({ source: { url } }: App): Pick<PipelineOptions, 'deadLetters'> {
+  return { deadLetters: deadLetters({ postgres: { url }, schema: 'strandline' }) };
+}
 
 /** Commits one row per key; resolves with their ids. */
 function insert(app: App, ...keys: string[]): Promise<string[]> {
@@ -57,7 +62,7 @@ describe('rights', () => {
       const refused = await app.refusal(app.define({ url }));
       expect(refused).toMatchObject({ code: 'PG_PRIVILEGE' });
       expect(refused.message).toContain(`alter role "${name}" with replication; -- as a superuser`);
-      await app.sql(refused.remedy);
+      await app.sql(sqlIn(refused.remedy, 'alter role'));
       expect(await app.refusal(app.define({ url }))).toMatchObject({ code: 'PG_PUBLICATION_MISSING' });
     });
   });
@@ -91,7 +96,7 @@ describe('rights', () => {
       `ALTER TABLE outbox ENABLE ROW LEVEL SECURITY; CREATE POLICY one ON outbox USING (key = 'a'); GRANT SELECT ON outbox TO $user`,
       'ALTER ROLE $user BYPASSRLS',
     ],
-  ])('%s: only a snapshot needs it, and is refused before there is a slot', async (_, sql, repair) => {
+  ])('%s: a snapshot is refused before there is a slot', async (_, sql, repair) => {
     await using app = await App.unprepared();
     const ids = await insert(app, 'a');
     await withUser(app, 'REPLICATION', async ({ name, url }) => {
@@ -101,7 +106,7 @@ describe('rights', () => {
       if (sql !== '') await app.sql(sql.replace('$user', name));
       const refused = await app.refusal(app.define({ url, start: 'snapshot' }));
       expect(refused).toMatchObject({ code: 'PG_PRIVILEGE' });
-      expect(refused.message).toMatch(/outbox.*needs select/);
+      expect(refused.message).toMatch(/outbox.*needs select/s);
       expect(await app.hasSlot()).toBe(false);
       ids.push(...(await insert(app, 'b')));
       await app.sql(repair.replace('$user', name));
@@ -409,7 +414,7 @@ describe('the saved offset', () => {
     await runBefore(app);
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
     await using other = await App.unprepared();
-    const error = await app.refusal(app.define({ url: other.db.url }));
+    const error = await app.refusal(app.define({ url: other.db.url }, storeOf(app)));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
     expect(error.message).toContain(`another database: it was saved for ${app.db.name}`);
     // A pipeline that ran before makes nothing: least of all where it does not belong.
@@ -596,7 +601,7 @@ describe('servers that are set up wrongly', () => {
     await using app = await App.create();
     await runBefore(app);
     await using other = await App.create(server.url);
-    const error = await app.refusal(app.define({ url: other.db.url }));
+    const error = await app.refusal(app.define({ url: other.db.url }, storeOf(app)));
     expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
     expect(error.message).toMatch(
       /another server \(system identifier\): it was saved for \d+, but this is \d+/,
@@ -689,8 +694,8 @@ describe('servers that are set up wrongly', () => {
       EXECUTE format('COPY (SELECT) TO %L', current_setting('data_directory') || '/standby.signal'); END $$`);
     await server.restart();
     const error = await app.refusal(app.define());
-    expect(error).toMatchObject({ code: 'PG_READ_ONLY' });
-    expect(error.message).toMatch(/standby in recovery.*Connect to the primary/);
+    expect(error).toMatchObject({ code: 'LETTERS_UNAVAILABLE' });
+    expect(error.message).toMatch(/leads to a writable primary/);
 
     await app.sql('SELECT pg_promote()');
     ids.push(...(await insert(app, 'after it')));

@@ -1,7 +1,14 @@
 import type { DeadLetterStore, Offset, OutboxEvent } from '@strandline/core';
 import { asReader, TestLog, waitUntil, type MysqlServerKind } from '@strandline/test-kit';
 import type { Connection, Pool } from 'mysql2/promise';
-import { definePipeline, memoryOffsets, mysql, type MysqlOptions, type Pipeline } from 'strandline';
+import {
+  deadLetters,
+  definePipeline,
+  memoryOffsets,
+  mysql,
+  type MysqlOptions,
+  type Pipeline,
+} from 'strandline';
 import { expect } from 'vitest';
 
 export const bothKinds: readonly MysqlServerKind[] = ['mysql', 'mariadb'];
@@ -13,6 +20,11 @@ export interface FollowOptions extends Partial<MysqlOptions> {
   /** The reader of a replica needs one on a writable server. */
   readonly deadLetters?: DeadLetterStore;
   readonly onEvent?: (event: OutboxEvent) => unknown;
+}
+
+/** Names a SQL store, for a source whose own connection cannot have one. */
+export function storeOn(url: string): FollowOptions {
+  return { deadLetters: deadLetters({ mysql: { url } }) };
 }
 
 /** A pipeline on the table `outbox`, and what it has handed out so far: the payloads, in order. */
@@ -27,7 +39,7 @@ export class Follower implements AsyncDisposable {
     const {
       name = 'follower',
       storage = new Map<string, Offset>(),
-      deadLetters,
+      deadLetters: store,
       onEvent,
       ...source
     } = options;
@@ -42,7 +54,7 @@ export class Follower implements AsyncDisposable {
         ...source,
       }),
       offsets: memoryOffsets({ storage }),
-      ...(deadLetters && { deadLetters }),
+      ...(store && { deadLetters: store }),
       log: this.log,
       handle: (event) => {
         this.events.push(event);
