@@ -1,7 +1,8 @@
 import { configure } from '@strandline/delivery';
+import { internalsOf } from '@strandline/pipeline';
 import { describe, expect, test } from 'vitest';
 import { overlay } from '../../delivery/src/support/overlay.js';
-import { deadLetters, definePipeline, kafka, memoryOffsets, mysql, postgres } from '../src/index.js';
+import { deadLetters, definePipeline, kafka, memoryOffsets, mysql, postgres, setup } from '../src/index.js';
 import { memorySource } from '../src/testing.js';
 
 const outbox = { preset: 'strandline' } as const;
@@ -67,4 +68,13 @@ test('memorySource() runs without a SQL store, and with the other defaults', () 
   const config = configure({ ...minimal, source: memorySource() });
   expect(config.deadLetters).toBeUndefined();
   expect(config).toMatchObject({ handlerTimeout: 60_000, onPartialReplay: 'refuse' });
+});
+
+test('setup refuses a pipeline of 0.7.0 that would ignore its starting line', async () => {
+  await using pipeline = definePipeline({ ...minimal, source: postgres({ url: POSTGRES, outbox }) });
+  const internals = Object.entries(internalsOf(pipeline) ?? {}).filter(([name]) => name !== 'keepPlainName');
+  const old = overlay(pipeline, {
+    [Symbol.for('strandline.internals')]: () => Object.fromEntries(internals),
+  });
+  await expect(setup(old)).rejects.toThrow('Update the strandline package');
 });

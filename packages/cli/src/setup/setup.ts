@@ -88,6 +88,14 @@ export class Setup {
         'setup needs pipelines that read Postgres, MySQL or MariaDB, and are not wrapped.',
         advise`For any other source, ${strandline('doctor')} lists what is missing.`,
       );
+    // Such a pipeline would ignore the SQL store and the starting line that a set-up gives it.
+    const old = pipelines.find((one) => !isCurrent(one) && one.options.defaults !== '0.7');
+    if (old !== undefined)
+      throw new SetupError(
+        'SETUP_CHOICE',
+        `The config defines ${old.name} with strandline 0.7.0, and without defaults: '0.7'.`,
+        "Update the strandline package that the config imports, or use that package's own command.",
+      );
     const admin = await withSuffix(parseTarget(url ?? first.settings.url ?? ''));
     const server = await openDatabase(admin);
     for (const one of pipelines) await checkNames(one, admin, server);
@@ -186,6 +194,7 @@ export class Setup {
 
   /** Lets a pipeline continue that an earlier release has run under its plain name. False if it is surely no such pipeline. */
   async #upgrade(one: Configured, isNew: boolean, isSame: boolean): Promise<boolean> {
+    if (!isCurrent(one)) return false;
     const found = await judgeFirstStart(one);
     if (found === 'first' || found === 'unknown') return false;
     const isAsked =
@@ -202,7 +211,7 @@ export class Setup {
       if (found === 'has run') return true;
       await one.checkFirstStart(new AbortController().signal);
       this.#notes.push(
-        `The pipeline ${one.name} has run with an earlier release, and continues where it is. If it has run without deadLetters, stop all of its processes before you start a new one.`,
+        `The pipeline ${one.name} has run with an earlier release, and keeps its offset. If it has run without deadLetters, stop all of its processes before you start a new one.`,
       );
     } catch (error) {
       if (!(error instanceof StrandlineError)) throw error;
@@ -393,4 +402,9 @@ function refusedLogin({ role }: Choice, cause: Error): Error {
     "setup never changes a password. Give the pipeline's URL the one that the role has, or name a new role there.",
     { cause },
   );
+}
+
+/** False if the config imports 0.7.0. */
+function isCurrent(one: Configured): boolean {
+  return Object.hasOwn(one, 'keepPlainName');
 }

@@ -57,7 +57,10 @@ export async function judgeFirstStart(one: Configured): Promise<'first' | 'has r
 export async function examineStarts(pipelines: readonly Pipeline[]): Promise<Examination[]> {
   const examinations: Examination[] = [];
   for (const pipeline of pipelines) {
-    const { findings } = await examine(pipeline);
+    const all = (await examine(pipeline)).findings;
+    // A start that is refused as a first one never reaches the source, whose remedies would presume the answer.
+    const isRefused = all.some(({ check, result }) => check === FIRST_START_CHECK && result === 'fail');
+    const findings = isRefused ? all.filter(({ check }) => !DRY_START.test(check)) : all;
     const rehearsed = findings.some(stopsStart) ? [] : await rehearse(pipeline);
     examinations.push({ pipeline: pipeline.name, findings: [...findings, ...rehearsed] });
   }

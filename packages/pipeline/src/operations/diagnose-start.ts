@@ -107,7 +107,7 @@ export async function diagnoseStores(
         judge: () => environment,
       },
       {
-        /** The stores agree on where to resume. If one has lost writes that the checkpoint covers, it warns. Without a SQL store, no events wait in a former one. */
+        /** The stores agree on where to resume. If one has lost writes that the checkpoint covers, it warns. */
         check: 'pipeline-checkpoint',
         why: "A start compares the offset with the SQL store's checkpoint, to find out whether either has lost writes.",
         judge: () => checkpoint,
@@ -131,7 +131,7 @@ export async function diagnoseStores(
         judge: () => origin,
       },
       {
-        /** With `history`: how long the comparison of the outbox takes that precedes an automatic repair, and on Postgres whether rows are checked beforehand. It warns above 10 seconds. */
+        /** How long the comparison of the outbox takes that precedes an automatic repair, and on Postgres whether rows are checked beforehand. It warns above 10 seconds. */
         check: 'pipeline-repair-cost',
         why: 'After a lost log or a change of server, delivery waits while the outbox is compared with the history.',
         judge: () => cost,

@@ -1,18 +1,18 @@
 /** The steps of "From 0.7.0" in docs/reference/upgrading.md, beside processes of that release and an application that keeps writing. */
 import { testRedis, waitUntil, type DatabaseKind, type TestRedis } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { INSTALL_TIMEOUT } from '../../packaging/package/project.js';
-import { Releases, type Release } from '../../shared/releases.js';
-import type { StrandlineCommand } from '../../shared/strandline-command.js';
-import type { DatabaseHost } from '../servers/database-host.js';
-import { MysqlHost } from '../servers/mysql-host.js';
-import { startHost } from '../servers/start-host.js';
-import { PATIENCE } from '../team/processes.js';
-import { sourceOf, type Options } from './config.js';
-import { HELD, PARKED, Shop, stop } from './shop.js';
+import { INSTALL_TIMEOUT } from '../packaging/package/project.js';
+import { Releases, type Release } from '../shared/releases.js';
+import type { StrandlineCommand } from '../shared/strandline-command.js';
+import type { DatabaseHost } from './servers/database-host.js';
+import { MysqlHost } from './servers/mysql-host.js';
+import { startHost } from './servers/start-host.js';
+import { PATIENCE } from './team/processes.js';
+import { sourceOf, type Options } from './upgrade/config.js';
+import { HELD, PARKED, Shop, stop } from './upgrade/shop.js';
 
 const NOT_SET_UP = 'has run with an earlier release, and is not set up for this one';
-const CONTINUES = 'has run with an earlier release, and continues where it is';
+const CONTINUES = 'has run with an earlier release, and keeps its offset';
 const IS_ASKED = /setup --same-environment.*setup --new-environment/;
 
 const releases = new Releases();
