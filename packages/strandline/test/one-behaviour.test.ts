@@ -65,9 +65,13 @@ test.each([
 });
 
 test('memorySource() runs without a SQL store, and with the other defaults', () => {
-  const config = configure({ ...minimal, source: memorySource() });
+  const config = configure({ ...minimal, source: memorySource(), onUndeliverable: 'park' });
   expect(config.deadLetters).toBeUndefined();
-  expect(config).toMatchObject({ handlerTimeout: 60_000, onPartialReplay: 'refuse' });
+  expect(config).toMatchObject({
+    handlerTimeout: 60_000,
+    onPartialReplay: 'refuse',
+    onUndeliverable: 'stop',
+  });
 });
 
 test('setup refuses a pipeline of 0.7.0 that would ignore its starting line', async () => {

@@ -26,9 +26,9 @@ error with the same cause, or one that is marked below as a warning.
 
 Several entries refer to two procedures:
 
-- **Recover the gap.** The log no longer has every undelivered row. With \`history\`, \`strandline verify --repair\` delivers the missing
-  rows. Without it, take a new start snapshot, which delivers the whole table again.
-- **Skip the event.** Unless \`onUndeliverable\` is \`'park'\`, an undeliverable event stops every start. The error prints the
+- **Recover the gap.** The log no longer has every undelivered row. \`strandline verify --repair\` delivers the missing
+  rows. If there is no history, take a new start snapshot, which delivers the whole table again.
+- **Skip the event.** With \`onUndeliverable: 'stop'\`, an undeliverable event stops every start. The error prints the
   \`strandline offsets skip\` command that passes it.
 `;
 

@@ -130,7 +130,7 @@ describe('with a SQL store', () => {
     await waitUntil('it has recovered', () => owner.details().sqlStoreUnwritable === undefined);
   });
 
-  test('that is unreachable, a pause fails and says how to stop delivery', async () => {
+  test('that is unreachable, a pause or hold fails and says how to stop delivery', async () => {
     await using shop = await Shop.open();
     await shop.start();
     await expect(shop.define(UNREACHABLE).control.pause(order())).rejects.toMatchObject({
@@ -138,6 +138,7 @@ describe('with a SQL store', () => {
       transient: true,
       remedy: expect.stringMatching(HOW_TO_STOP) as string,
     });
+    await expect(shop.define(UNREACHABLE).control.hold('a')).rejects.toThrow(HOW_TO_STOP);
     const pipelines = [shop.define(UNREACHABLE)];
     const admin = new AdminServer({
       pipelines,

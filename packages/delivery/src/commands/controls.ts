@@ -79,9 +79,18 @@ export class ControlOperations implements ControlClient {
 
   async pause(options: CommandOptions = {}): Promise<CommandResult & { readonly paused: Order }> {
     const command = commandOf(options);
+    let paused = command;
+    const { changed, here } = await this.#stop('pause', (read) => {
+      paused = read.paused ?? command;
+      return read.paused === null ? { paused: command, held: read.held } : null;
+    });
+    return { paused, changed, here };
+  }
+
+  async #stop(what: 'pause' | 'hold', edit: Edit): Promise<CommandResult> {
     try {
       await this.#context.identity.check('stop');
-      return await this.#pause(command);
+      return await this.#change(edit);
     } catch (error) {
       // The SQL store is usually in the source's database, whose outage may show first.
       if (
@@ -91,20 +100,11 @@ export class ControlOperations implements ControlClient {
         throw error;
       throw new StrandlineError(
         error.code,
-        `Cannot save the pause, so the pipeline ${this.#context.name} may keep delivering. ${problemOf(error)}`,
+        `Cannot save the ${what}, so the pipeline ${this.#context.name} may keep delivering. ${problemOf(error)}`,
         advise`To stop delivery now, stop all of the pipeline's processes, standbys too. ${error}`,
         { transient: error.transient, cause: error },
       );
     }
-  }
-
-  async #pause(command: Order): Promise<CommandResult & { readonly paused: Order }> {
-    let paused = command;
-    const { changed, here } = await this.#change((read) => {
-      paused = read.paused ?? command;
-      return read.paused === null ? { paused: command, held: read.held } : null;
-    });
-    return { paused, changed, here };
   }
 
   async resume(): Promise<CommandResult & { readonly was: Order | null }> {
@@ -120,9 +120,8 @@ export class ControlOperations implements ControlClient {
   async hold(key: string, options: CommandOptions = {}): Promise<CommandResult & { readonly held: HeldKey }> {
     checkKey(key);
     const command = { key, ...commandOf(options) };
-    await this.#context.identity.check('stop');
     let held: HeldKey = command;
-    const { changed, here } = await this.#change((read) => {
+    const { changed, here } = await this.#stop('hold', (read) => {
       const known = read.held.find((one) => isSameKey(one.key, key));
       held = known ?? command;
       return known === undefined ? withHeld(read, command) : null;

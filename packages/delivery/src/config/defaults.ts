@@ -11,11 +11,10 @@ export function withDefaults<Given extends Options>(options: Given): Given {
   if (deadLetters === undefined) return options;
   // Without a table, a replay could not read the payloads.
   const hasHistory = 'outbox' in Object(source) && Reflect.get(Object(deadLetters), 'history') !== undefined;
-  const implied = { onUndeliverable: 'park', ...(hasHistory && { history: {} }) };
-  const missing = Object.entries(implied).filter(([name]) => Reflect.get(options, name) === undefined);
+  const history = Reflect.get(options, 'history') === undefined && hasHistory ? { history: {} } : {};
   // The options may be an instance of a class, whose `handle` a spread would lose.
   const filled = Object.create(Reflect.getPrototypeOf(options)) as Given;
-  return Object.assign(filled, options, { deadLetters }, Object.fromEntries(missing));
+  return Object.assign(filled, options, { deadLetters }, history);
 }
 
 /** A user's own store need not keep the pause, holds and reports. They are then on the source's connection. */

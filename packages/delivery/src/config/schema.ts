@@ -121,7 +121,7 @@ const schema = z
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),
     onGap: z.enum(['stop', 'repair']).default('stop'),
-    onUndeliverable: z.enum(['stop', 'park']).default('stop'),
+    onUndeliverable: z.enum(['stop', 'park']).default('park'),
     prune: pruneSchema.optional(),
   })
   .refine(({ source, deadLetters }) => deadLetters !== undefined || !needsStore(source), {
@@ -170,10 +170,6 @@ const schema = z
   })
   .refine((config) => config.deadLetters !== undefined || config.overflow === 'pause', {
     path: ['overflow'],
-    error: 'needs the option deadLetters to store the events',
-  })
-  .refine((config) => config.deadLetters !== undefined || config.onUndeliverable === 'stop', {
-    path: ['onUndeliverable'],
     error: 'needs the option deadLetters to store the events',
   })
   .refine(({ handle, load }) => (handle ?? load) !== undefined, {
@@ -232,6 +228,7 @@ function withDerived(parsed: z.output<typeof schema>): ParsedOptions {
     ...breakerConfig(parsed.breaker, parsed.retry),
     // With `halt` a key waits for an operator, also if it was parked because its event had overflowed.
     parking: parsed.onFailure === 'halt' ? { ...parsed.parking, schedule: null } : parsed.parking,
+    onUndeliverable: parsed.deadLetters === undefined ? 'stop' : parsed.onUndeliverable,
     concurrency:
       parsed.concurrency ??
       batchConcurrency(parsed.batch, parsed.threads?.count) ??

@@ -99,7 +99,8 @@ export function configOf(world: World): PipelineConfig {
   const defaults = unattended && {
     retry: { ...common.retry, attempts: undefined },
     onFailure: undefined,
-    maxPerKey: options.maxPerKey === Infinity ? Infinity : common.maxPerKey,
+    // Without a limit, keys overflow automatically.
+    ...(options.maxPerKey === Infinity && { maxPerKey: undefined, overflow: undefined }),
     parking: { ...common.parking, schedule: undefined },
     breaker: { keys: unattended.breakerKeys },
     rateLimit: unattended.rateLimit,
