@@ -93,6 +93,9 @@ export class HistoryGuard {
     for (const { pipeline, offset, identity } of found) {
       // A pipeline without an offset has settled nothing, so no row gets this far.
       if (offset === null || pruner.relationOf(identity) === 'other') continue;
+      // An offset under another scope, such as `billing/shop.3f9a1c0e`, has no history by that name. If the stores know
+      // `billing`, that entry has it.
+      if (found.some((one) => pipeline.startsWith(`${one.pipeline}/`))) continue;
       const records =
         (isRecording && pipeline === own?.pipeline) || recordsOf(identity).historyMark !== undefined;
       // An offset without `historyMark` shows that the pipeline keeps no history. That holds only if an owner has saved
