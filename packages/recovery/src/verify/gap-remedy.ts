@@ -5,6 +5,7 @@ import {
   COPY,
   databaseOf,
   gapWaysOf,
+  joined,
   movedOrCopied,
   question,
   REPAIR_STEPS,
@@ -64,9 +65,12 @@ async function chooseAmong(
   const reread = (offset === null && behind === null ? ways.firstRead : undefined) ?? ways.reread;
   const steps = repair ?? (hasTable ? reread : (ways.withoutTable ?? reread));
   // The offset is of another database, so this one may be a copy, in which a repair would deliver production's events.
-  if (isForeign(progress, error) && config.environment !== undefined)
-    setRemedy(error, movedOrCopied(config.name, steps));
-  else if (repair !== REPAIR_STEPS) {
+  if (isForeign(progress, error) && config.environment !== undefined) {
+    // A replica that logs nothing of its primary looks like another database too, and no answer would correct that.
+    const cause = error.code.endsWith('_NOT_LOGGED') ? ways.around?.(advise`answer this.`) : undefined;
+    const asked = movedOrCopied(config.name, steps);
+    setRemedy(error, cause === undefined ? asked : joined([cause, asked], '\n'));
+  } else if (repair !== REPAIR_STEPS) {
     // In these two cases the table must be read again. Any other remedy would skip the events that the SQL store has
     // lost, or the rest of a start snapshot.
     const mustReread = isStoreBehind || (offset !== null && decodeProgress(offset).at.kind === 'snapshot');
