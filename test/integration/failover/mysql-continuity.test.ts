@@ -7,7 +7,8 @@ import {
   type MysqlReplica,
   type MysqlServer,
 } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { InitProject, row } from '../shared/mysql-init-project.js';
 import { endDumps, purge } from '../shared/mysql-topology.js';
@@ -68,17 +69,24 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     app.loseOffset();
     await app.loseStore();
     await app.start();
+    await app.failure('PIPELINE_IDENTITY');
+    await app.command('setup', '--url', `${app.primary.url}/${app.name}`);
+    await app.start();
     await app.follow(await app.failure('MYSQL_OFFSET_MISSING'), command);
     await app.delivered(1, 1, 2);
   });
 
   test('a first start that cannot be recorded does not happen', async () => {
     await using app = await InitProject.create(await stock(kind));
-    await app.sql(`revoke insert on strandline_${app.name}.strandline_starts from ${app.name}`);
+    // The start record is the only thing that it must write on the source's server.
+    await using elsewhere = await testDatabase();
+    app.store = () => deadLetters({ postgres: { url: elsewhere.url } });
+    await app.sql(`revoke insert on strandline_${app.name}.* from ${app.name}`);
     await app.start();
     await app.followSql(await app.failure('MYSQL_OFFSET_MISSING'));
     await app.insert(1);
     await app.delivered(1);
+    await app.stop();
   });
 
   test('heartbeats, checksums, clean-up and an online schema change do not stop it', async () => {
@@ -237,12 +245,11 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
 
   test('the offset moves to the new name of the table', async () => {
     await using app = await InitProject.create(await stock(kind));
-    app.hasHistory = false;
     await app.deliver(1);
     await app.sql('rename table outbox to moved', `grant select on moved to ${app.name}`, row(2, 'moved'));
     app.options.outbox = { table: 'moved', id: 'id', key: 'k' };
     await app.start();
-    await app.follow(await app.failure('MYSQL_OFFSET_FOREIGN'), 'set');
+    await app.repair(await app.failure('MYSQL_OFFSET_FOREIGN'));
     await app.delivered(1, 2);
   });
 
@@ -256,7 +263,8 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     );
     await app.sql(row(2), 'drop view outbox', 'rename table other to outbox', row(3));
     await app.start();
-    await app.repair(await app.failure('MYSQL_TABLE_CHANGED'));
+    // Row 1 has gone with its table, which leaves a doubt.
+    await app.repair(await app.failure('MYSQL_TABLE_CHANGED'), 5);
     await app.delivered(1, 2, 3);
     await app.insert(9);
     await app.delivered(1, 2, 3, 9);
@@ -347,8 +355,10 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
 
 test('MariaDB is not asked to scan its binlog for a visibility check', async () => {
   await using app = await InitProject.create(await stock('mariadb'));
+  await app.start();
   await app.sql("set global log_output = 'TABLE', global general_log = ON");
-  await app.deliver(1);
+  await app.insert(1);
+  await app.delivered(1);
   const queries = JSON.stringify(
     await app.sql('set global general_log = OFF', 'select argument from mysql.general_log'),
   );

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
-import { OwnershipLostError, type Offset, type StrandlineError } from '@strandline/core';
+import { OwnershipLostError, WITHOUT_STORE, type Offset, type StrandlineError } from '@strandline/core';
 import { startReplica, withConnection, type MysqlServer } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -40,6 +40,13 @@ async function readerError(app: InitProject): Promise<StrandlineError | null> {
 async function doctorOnOffset(app: InitProject): Promise<unknown> {
   const findings = await app.source.diagnose?.({ ...app.request, offset: await app.offset(), lag: null });
   return findings?.find(({ check }) => check === 'mysql-offset');
+}
+
+/** For a test that writes offsets by hand, which a checkpoint would overrule. */
+function withoutStore(app: InitProject): void {
+  app.options.firstStart = 'now';
+  const mark = `[Symbol.for('${String(WITHOUT_STORE.description)}')]: true`;
+  app.edit(/source: (mysql\(\{[^]*?\n {2}\}\)),/, `source: { ...$1, ${mark} },`);
 }
 
 function problemOf(error: StrandlineError | null): string {
@@ -96,6 +103,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   test('keeps the completed events of a range that ends in lost writes', async () => {
     await using topology = await Topology.start(await primaries.fresh(kind));
     const { app } = topology;
+    withoutStore(app);
     await app.deliver(1, 2, 3);
     await topology.cut();
     await topology.note(5);
@@ -111,6 +119,7 @@ describe.each(bothKinds)('a failover of %s', (kind) => {
   test('that loses handled events stops it, and the printed statement prevents the reuse of their ids', async () => {
     await using topology = await Topology.start(await primaries.fresh(kind));
     const { app } = topology;
+    withoutStore(app);
     await app.deliver(1);
     const valid = await readToEnd(app);
     await topology.cut();

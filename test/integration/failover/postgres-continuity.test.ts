@@ -1,6 +1,6 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
-import { STOCK, waitUntil } from '@strandline/test-kit';
-import { postgres } from 'strandline';
+import { STOCK, testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters, postgres } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row } from '../shared/postgres-deployment.js';
 
@@ -89,7 +89,10 @@ describe('a change that keeps a row out of the stream', () => {
   });
 
   test('is found when the row commits after the change was undone', async () => {
+    await using elsewhere = await testDatabase();
     await using app = await Deployment.create(server);
+    // Decoding a commit of the store in between caches the restored publication, and the server then sends the row.
+    app.settings = { deadLetters: deadLetters({ postgres: { url: elsewhere.url } }) };
     await using writer = await connect(app.admin);
     await app.startWithRow();
     await app.sql(INSERTS_OFF);
@@ -124,7 +127,10 @@ describe('a change that keeps a row out of the stream', () => {
     ['the list of tables', `${ALTER} drop table outbox`, `${ALTER} add table outbox`],
     ['a table swap', `alter table outbox rename to former; ${PLAIN}`, `${ALTER} add table outbox`],
   ])('is found when it follows an event in a commit that waits for a standby: %s', async (_, off, on) => {
+    await using elsewhere = await testDatabase();
     await using app = await Deployment.create(server);
+    // On this server the store's commits would wait too, and with them the offset.
+    app.settings = { deadLetters: deadLetters({ postgres: { url: elsewhere.url } }) };
     await app.startWithRow();
     await app.sql(
       "alter system set synchronous_standby_names = 'absent'",

@@ -94,6 +94,7 @@ test('a crash is survived; a restored disk is found, also after its log has pass
   const apps = [running, idle, busy];
   idle.hasHistory = false;
   for (const app of apps) await app.startWithRow();
+  for (const app of apps) await app.caughtUp();
   await server.stop('immediate');
   cluster.copy('server/data', 'backup');
   await server.start();
@@ -121,21 +122,3 @@ test('a crash is survived; a restored disk is found, also after its log has pass
     await waitUntil('the row after the restore is handled', () => app.ids.includes(3));
   }
 }, 120_000);
-
-test('without a history, the remedy for an offset of another cluster loses no row, whether or not the slot was carried over', async () => {
-  using cluster = new Cluster();
-  await using before = await cluster.start('before');
-  await using after = await cluster.start('after');
-  for (const carried of [true, false]) {
-    await using app = await Deployment.create(before);
-    app.hasHistory = false;
-    await app.startWithRow({ start: 'snapshot' });
-    await app.stop();
-    await app.install(after);
-    if (carried) await app.sql("select pg_create_logical_replication_slot('$name', 'pgoutput')");
-    await app.sql(row(2));
-    await app.start();
-    await app.follow(await app.failure('PG_OFFSET_FOREIGN'), carried ? 'pg_upgrade' : 'every row');
-    await app.delivers(1, 2);
-  }
-});

@@ -119,10 +119,11 @@ test("a pipeline whose history has the payloads keeps the rows that another pipe
   expect((await prune(other)).figures.rowsDeleted).toBe(0);
 
   skipAhead(8 * DAY);
+  // The implied store has neither history.
   const { figures } = await prune(
     stage.define({ name, history: { payloads: true }, deadLetters: undefined }),
   );
-  expect(figures.heldBack).toMatchObject([{ who: `pipeline ${stage.name}` }]);
+  expect(figures.heldBack).toMatchObject([stage.name, name].map((one) => ({ who: `pipeline ${one}` })));
   expect(await stage.outbox.idsAbove('0')).toEqual(ids);
   expect((await prune(other)).figures.rowsDeleted).toBe(1);
 });

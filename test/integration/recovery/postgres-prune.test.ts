@@ -30,7 +30,7 @@ describe('pruning on Postgres', () => {
     await untilEmpty(outbox);
   });
 
-  test('waits for the slot of a pipeline whose offset was reset, until the slot is dropped', async () => {
+  test('waits for the slot of a pipeline that the stores have forgotten, until the slot is dropped', async () => {
     await using outbox = await PostgresTestOutbox.create();
     const slot = outbox.db.slot('stopped');
     await using stage = new PruneStage(outbox);
@@ -40,6 +40,10 @@ describe('pruning on Postgres', () => {
     await untilHeldBackBy(fast, 'pipeline stopped');
 
     await stage.define('stopped').offset.reset(() => Promise.resolve());
+    // Its checkpoint would still speak for it.
+    await outbox.db.pool.query(
+      "DELETE FROM strandline.strandline_letter_owners WHERE pipeline_name = 'stopped'",
+    );
     await untilHeldBackBy(fast, `slot ${slot}`);
     expect(await outbox.idsAbove('0')).toEqual(ids);
     await outbox.db.pool.query('SELECT pg_drop_replication_slot($1)', [slot]);

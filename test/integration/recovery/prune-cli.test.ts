@@ -17,10 +17,8 @@ test('strandline prune tells how much would go, deletes what all have settled, a
   expect(withoutKeep.code).toBe(1);
   expect(withoutKeep.stderr).toContain('PIPELINE_CONFIG');
 
-  await outbox.insert([{ key: 'a' }, { key: 'b' }]);
-  const [first] = await outbox.idsAbove('0');
-  const run = folder.start(['run']);
-  await run.says('"msg":"ready: running orders"');
+  const run = await shop.start();
+  const [first] = await shop.insert('ab');
   const dry = await asks('--dry-run', '--keep', '0ms', '--json');
   expect(dry.code, dry.stderr).toBe(0);
   expect(JSON.parse(dry.stdout)).toMatchObject({ pipeline: 'orders', outcome: 'done', survey: { rows: 2 } });
@@ -41,6 +39,8 @@ test('a row that remains is a problem in strandline status, and makes strandline
     "history: { payloads: true }, prune: { keep: 0, every: '1h' }, handle() {}",
   );
   const { folder } = shop;
+  await shop.start();
+  await shop.stop();
   const [kept] = await outbox.insert([{ key: 'kept' }, { key: 'b' }]);
   await outbox.db.pool.query(`create table disputes (id bigint references outbox);
     insert into disputes select min(id) from outbox`);

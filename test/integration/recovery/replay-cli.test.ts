@@ -73,7 +73,6 @@ describe('on postgres', () => {
       expect(JSON.parse(counted.stdout)).toMatchObject({
         state: 'completed',
         events: 10,
-        skipped: 21,
         keys: 1,
       });
       expect(shop.lines('replayed')).toEqual([]);

@@ -18,6 +18,7 @@ test.each(sourceKinds)('%s: each rebuild through an inbox applies every event on
   };
   const pipeline = await pipelines.start(handle, {
     deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
+    onPartialReplay: 'warn',
     onReplayStart: () => database.run('delete from counters'),
   });
   await pipeline.bookmark('start');

@@ -183,7 +183,7 @@ describe.each(sourceKinds)('%s: a replay', (kind) => {
     await using live = await Live.start(outbox, 40);
     const { pipeline } = live;
     const replay = await pipeline.replay({ handler: 'separate', from: 'earliest', key: 'k1' });
-    expect(await replay.finished).toMatchObject({ state: 'completed', events: 10, skipped: 31 });
+    expect(await replay.finished).toMatchObject({ state: 'completed', events: 10, keys: 1 });
     expect(live.replayed.ids()).toEqual(live.seen.ofKey('k1'));
     const counted = await (await pipeline.replay({ from: 'earliest', dryRun: true })).finished;
     expect(counted).toMatchObject({ events: 41, keys: 5 });

@@ -199,8 +199,8 @@ export class InitProject extends InitFolder {
   }
 
   /** Runs the repair that the error prints, and starts again. */
-  async repair({ remedy }: StrandlineError): Promise<void> {
-    await this.#run(printed(remedy, /`strandline (verify --repair.*?)`/));
+  async repair({ remedy }: StrandlineError, exitCode = 0): Promise<void> {
+    await this.#run(printed(remedy, /`strandline (verify --repair.*?)`/), exitCode);
     await this.start();
   }
 
@@ -243,10 +243,10 @@ export class InitProject extends InitFolder {
     await this.sql(`drop table ${tables.map(({ name }) => String(name)).join()}`);
   }
 
-  async #run(command: string): Promise<void> {
+  async #run(command: string, exitCode = 0): Promise<void> {
     const words = (command.match(/'.*'|\S+/g) ?? []).map((word) => word.replaceAll("'", ''));
     const { code, stdout, stderr } = await this.command(...words, '--config', this.copyConfig(), '--yes');
-    expect(code, stdout + stderr).toBe(0);
+    expect(code, stdout + stderr).toBe(exitCode);
   }
 }
 
