@@ -610,7 +610,10 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await app.delivered(1, 100, 2, 3);
     await app.stop();
     await app.deliver(4);
-    expect(await app.heldBack()).toBe('');
+    // The store's last writes follow the offset, and only a running pipeline passes them.
+    await app.start();
+    await waitUntil('nothing holds pruning back', async () => (await app.heldBack()) === '');
+    await app.stop();
     await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
     expect(await app.heldBack()).toContain('MYSQL_NOT_LOGGED');
   });
@@ -622,8 +625,12 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
       await app.deliver(1);
       await replica.catchUp();
       await replica.promote();
+      // A stopped pipeline would have the store's last writes, with their GTIDs, still to read.
+      await app.start();
       await setGtidMode(app, 'OFF');
-      await app.deliver(2);
+      await app.insert(2);
+      await app.delivered(1, 2);
+      await app.stop();
       app.server = replica;
       await app.start();
       const error = await app.failure('MYSQL_OFFSET_FOREIGN');
