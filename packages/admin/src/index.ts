@@ -1,6 +1,6 @@
 export { parseAddress, type Address } from './address.js';
 export type { AppOptions } from './admin-app.js';
-export { AdminServer, type AdminOptions } from './admin-server.js';
+export { AdminServer } from './admin-server.js';
 export type {
   AuditResponse,
   BookmarkResponse,
@@ -22,9 +22,6 @@ export type {
   StrandListResponse,
   StuckKeysResponse,
 } from './api/response-types.js';
-export { AdminError, type AdminErrorCode } from './errors.js';
-export type { PipelineHealth } from './health/verdict.js';
 export type { Sample } from './live/history.js';
 export { checkPath, mounted, type MountedAdmin } from './mounted.js';
-export type { Page, PageFile } from './page/page.js';
 export { consolePage } from './page/console-page.js';

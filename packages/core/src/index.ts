@@ -12,7 +12,6 @@ export {
 } from './ports/offsets/controls.js';
 export { MemoryState } from './ports/offsets/memory-state.js';
 export type { PipelineOffsets } from './ports/offsets/offset.js';
-export { recognizeAcrossCopies } from './errors/across-copies.js';
 export { CALL_RECORD, callRecordOf, type CallRecord } from './handler/call-record.js';
 export type { CrossKeyBatches } from './scheduler/batches/cross-key-batches.js';
 export { DeferError, deferralOf, inboxWait, isInboxWait } from './handler/deferral.js';
@@ -61,12 +60,7 @@ export {
 } from './checksums/event-fingerprint.js';
 export { recordOf, restoreEvent, type EventRecord } from './events/event-record.js';
 export type { OutboxEvent, PayloadFormat, Transaction } from './events/event.js';
-export {
-  Executor,
-  type ExecutorCounts,
-  type ExecutorOptions,
-  type FailureDecision,
-} from './scheduler/executor.js';
+export { Executor, type ExecutorCounts, type ExecutorOptions } from './scheduler/executor.js';
 export {
   answerOf,
   fail,
@@ -209,7 +203,6 @@ export type {
   RowReference,
   RowSuccession,
   ScannedRows,
-  ScanReason,
   TableSize,
 } from './ports/source/outbox-reader.js';
 export { PAGE_BYTES, pagesOf, rowBytes } from './ports/source/paging.js';
@@ -223,13 +216,7 @@ export {
   suspectDelay,
   type Blame,
 } from './pacing/rate-refusals.js';
-export {
-  delayCeiling,
-  isRetryable,
-  nextDelay,
-  type FailureCharge,
-  type RetryPolicy,
-} from './pacing/retry-policy.js';
+export { delayCeiling, isRetryable, type FailureCharge, type RetryPolicy } from './pacing/retry-policy.js';
 export { isSameError, shortError, type ShortError } from './errors/short-error.js';
 export type { SourceBatch } from './ports/source/source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './ports/offsets/source-identity.js';
@@ -244,7 +231,7 @@ export type {
 export { Strand, type Group, type HeadAttempts, type StrandState } from './scheduler/strands/strand.js';
 export { decodeTextFile } from './config/text-file.js';
 export { withoutBoundValues } from './errors/bound-values.js';
-export { readThrown, readVerbatim, type Thrown } from './errors/thrown.js';
+export { readThrown, readVerbatim } from './errors/thrown.js';
 export {
   bytesOf,
   bytesText,
@@ -254,7 +241,6 @@ export {
   type Duration,
   type Size,
 } from './config/units.js';
-export { Mark, Watermark } from './scheduler/watermark/watermark.js';
 export { redactedFailure, withoutCredentials } from './errors/without-credentials.js';
 export { NEWER_FORMAT_REMEDY, newerFormatProblem } from './errors/newer-format.js';
 export {
@@ -273,7 +259,7 @@ export type {
   WaitingKey,
 } from './ports/sql-store/letter-overview.js';
 export { eventsIn } from './handler/events-in.js';
-export type { GroupOptions, Groups } from './scheduler/groups/groups.js';
+export type { Groups } from './scheduler/groups/groups.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from './events/json-path.js';
 export { LinkedSet, type Linked } from './scheduler/watermark/linked-set.js';
 export type { Progress } from './scheduler/strands/progress.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recognizeAcrossCopies } from '../src/index.js';
+import { recognizeAcrossCopies } from '../src/errors/across-copies.js';
 
 function copy() {
   class Base extends Error {}

@@ -21,7 +21,7 @@ export {
 } from './checkpoint/progress.js';
 export type { OperationsContext } from './commands/context.js';
 export type { CommandOptions } from './commands/control-limits.js';
-export type { CommandResult, ControlClient } from './commands/controls.js';
+export type { ControlClient } from './commands/controls.js';
 export {
   DeadLetterOperations,
   type DeadLetterQuery,
@@ -31,7 +31,7 @@ export {
 export type { ErrorGroup, ErrorGroups } from './commands/error-groups.js';
 export type { PayloadView } from './commands/keys.js';
 export type { RetriedKeys } from './commands/retry-all.js';
-export type { BatchOptions, CrossKeyBatchOptions, PerKeyBatchOptions } from './config/batch.js';
+export type { BatchOptions } from './config/batch.js';
 export type { BreakerOptions } from './config/breaker.js';
 export { storedAs, type PipelineConfig } from './config/config.js';
 export { derivedPartOf, derivedScope, joinName, splitName } from './environment/scope.js';
@@ -105,7 +105,7 @@ export type {
 } from './runners/recovery.js';
 export { AlreadySettled } from './session/already-settled.js';
 export { Background, type BackgroundWork } from './session/background.js';
-export type { Intervention, InterventionOptions } from './session/interventions.js';
+export type { Intervention } from './session/interventions.js';
 export { Session } from './session/session.js';
 export { loadAnyOffset } from './state/any-offset.js';
 export { editControls } from './state/change-controls.js';
@@ -123,23 +123,22 @@ export {
   type ReplayHold,
   type ReplayHoldView,
 } from './state/replay-holds.js';
-export { mergeDetails } from './status/aggregate.js';
 export { errorText } from './status/error-text.js';
 export type { GroupsStatus, GroupStatus } from './status/group-status.js';
 export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';
 export { InstanceReporter, type InstanceView } from './status/instance-reporter.js';
 export { commandsFor } from './status/key-actions.js';
-export { KeyExplainer, type KeySources, type StuckKey } from './status/key-facts.js';
-export type { DeadLetterView, KeyView, WaitingEvent } from './status/key-view.js';
+export { KeyExplainer, type StuckKey } from './status/key-facts.js';
+export type { KeyView } from './status/key-view.js';
 export { QUESTIONS, startOrAbandon, type KeyActions, type KeyWait } from './status/key-wait.js';
 export { NO_DETAILS } from './status/observer.js';
 export { REPAIR_ROWS, type Problem, type ProblemCode, type Severity } from './support/problem-codes.js';
 export { parkedKeysOf, problemsOf, type StoreFacts } from './status/problems.js';
-export { type PauseKind, type PrunePause, type PruneState, type PruneStatus } from './status/prune-status.js';
+export { type PrunePause, type PruneStatus } from './status/prune-status.js';
 export { besideActions } from './status/one-advice.js';
 export { rootCausesOf, type RootCause } from './status/root-causes.js';
-export type { PartitionStatus, PipelineStatus, StartFromStatus } from './status/status.js';
-export type { StrandList, StrandQuery, StrandSort } from './status/strand-list.js';
+export type { PipelineStatus, StartFromStatus } from './status/status.js';
+export type { StrandList, StrandQuery } from './status/strand-list.js';
 export type { StrandView } from './status/strand-view.js';
 export { inOwnContext } from './support/call-origin.js';
 export {
@@ -153,13 +152,7 @@ export {
 } from './support/complete-ports.js';
 export { currentRows, firstRows, referenceOf, rowPages, ROWS_PER_QUERY } from './support/current-rows.js';
 export { errorFields } from './support/error-fields.js';
-export {
-  isRetryable,
-  PipelineError,
-  problemOf,
-  unlessStopped,
-  type PipelineErrorCode,
-} from './support/errors.js';
+export { isRetryable, PipelineError, problemOf, unlessStopped } from './support/errors.js';
 export { digestOf, HandledEvents, type EventName } from './support/handled-events.js';
 export { outboxServerOf } from './support/outbox-server.js';
 export { markAsBacklog } from './support/backlog-stream.js';
@@ -194,37 +187,13 @@ export { Condition, Tasks } from './support/promises.js';
 export { isSameKey, shortKey } from './support/short-key.js';
 export { TopN } from './support/top-n.js';
 export { parkable, parkedError, UNKNOWN_KEY, withError, withFields } from './support/undeliverable.js';
-export {
-  CHANNELS,
-  listen,
-  type BatchMessage,
-  type CommitMessage,
-  type DeadLettersMessage,
-  type KeyMessage,
-  type OwnershipLostMessage,
-  type OwnershipMessage,
-  type PauseMessage,
-  type PipelineLabels,
-  type ReconnectMessage,
-  type ResumeMessage,
-  type StateMessage,
-  type StrandlineEventName,
-  type StrandlineEvents,
-  type StuckMessage,
-  type ThreadMessage,
-} from './telemetry/channels.js';
-export type { StoredReason, Totals } from './telemetry/counters.js';
-export {
-  HandlerCall,
-  type CallWrapper,
-  type HandlerCallKind,
-  type HandlerCallOutcome,
-  type Timing,
-} from './telemetry/handler-call.js';
-export { Happenings, type KeyHistoryEntry, type KeyHistoryKind } from './telemetry/happenings.js';
+export { CHANNELS, listen, type StrandlineEventName, type StrandlineEvents } from './telemetry/channels.js';
+export type { Totals } from './telemetry/counters.js';
+export { HandlerCall, type CallWrapper, type Timing } from './telemetry/handler-call.js';
+export { Happenings } from './telemetry/happenings.js';
 export type { HungCall } from './telemetry/hung-calls.js';
 export { hashedKey, SILENT_LOG } from './telemetry/logger.js';
-export type { PauseReason, PipelineState } from './telemetry/states.js';
+export type { PipelineState } from './telemetry/states.js';
 export { declareFailover } from './identity/failover.js';
 export { IdentityGuard } from './identity/guard.js';
 export type { Intent, Objection, TableChange } from './identity/facts.js';

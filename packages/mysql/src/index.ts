@@ -1,3 +1,3 @@
 export type { MysqlOptions, MysqlSourceOptions } from './config/config.js';
-export { MysqlSourceError, type MysqlErrorCode } from './config/errors.js';
+export { MysqlSourceError } from './config/errors.js';
 export { mysql } from './mysql.js';

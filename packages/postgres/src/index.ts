@@ -1,8 +1,3 @@
-export type {
-  ConnectionConfig,
-  OutboxMessageOptions,
-  PostgresOptions,
-  RetentionOptions,
-} from './config/config.js';
-export { PostgresSourceError, type PostgresErrorCode } from './config/errors.js';
+export type { OutboxMessageOptions, PostgresOptions, RetentionOptions } from './config/config.js';
+export { PostgresSourceError } from './config/errors.js';
 export { postgres } from './postgres.js';

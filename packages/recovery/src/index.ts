@@ -12,12 +12,11 @@ export { entriesOf } from './history/stretches.js';
 export { withoutRefuted } from './history/timeline.js';
 export { removeBacklog, saveBacklog } from './key-replay/backlog.js';
 export { pruneOnce, type PruneReport, type PruneRequest } from './prune/prune-once.js';
-export type { PruneOutcome, PruneSurvey } from './prune/pruning.js';
 export { planLost, RepairPlan } from './repair/plan.js';
 export { holdReportOf } from './replay/holds/hold-receipts.js';
 export { partitionedOpener } from './replay/open-partitioned.js';
 export { openWork } from './replay/work/open-work.js';
-export type { EventFilter, LogTarget, RebuildOptions, ReplayOptions } from './replay/request/options.js';
+export type { LogTarget, RebuildOptions, ReplayOptions } from './replay/request/options.js';
 export { RecordedLog } from './replay/reading/recorded-log.js';
 export type {
   IncompleteKey,
@@ -31,14 +30,7 @@ export type {
 export { tail, type TailOptions } from './replay/tail.js';
 export type { NamedCount } from './replay/report/tally.js';
 export { checkTarget, resolveTarget, startOf, targetOf } from './replay/request/targets.js';
-export {
-  normalTime,
-  parseTime,
-  requireTime,
-  TIME_EXAMPLES,
-  type ParsedTime,
-  type TimeProblem,
-} from './replay/request/time.js';
+export { parseTime, requireTime, TIME_EXAMPLES } from './replay/request/time.js';
 export { Replays } from './replays.js';
 export { OwnerRecovery, RECOVERY } from './runner-recovery.js';
 export { isNew } from './start-from/first-start.js';

@@ -13,7 +13,7 @@ export { isDocument, scalarText, Unreadable } from './mapping/document-value.js'
 export { DocumentCursor, isJsonDocument, NoDocument, openDocument, utf8Text } from './mapping/document.js';
 export { ColumnReader, uuidDigits, type FieldValue } from './mapping/field-reader.js';
 export { isPhpSerialized } from './mapping/php-serialized.js';
-export { computeKey, NULL_KEY, type RowFault } from './mapping/row-fault.js';
+export { computeKey } from './mapping/row-fault.js';
 export { fieldFault, fieldText, joinKey, RowFields } from './mapping/row-fields.js';
 export { formatJsonPath, parseJsonPath, type JsonPath } from '@strandline/core';
 export { mapsOtherTables, tableKeyMapping } from './options/key-mapping.js';
@@ -54,14 +54,7 @@ export {
 } from './options/outboxes-options.js';
 export { PRESETS, type OutboxPreset, type Preset } from './options/presets.js';
 export { readerFields, type ReaderConfig, type ReaderOptions } from './options/reader-options.js';
-export {
-  formatTableName,
-  parseTableName,
-  tableLabel,
-  tableNameOf,
-  type QualifiedTable,
-  type TableName,
-} from './options/table-name.js';
+export { formatTableName, tableLabel, tableNameOf, type QualifiedTable } from './options/table-name.js';
 export { TablePattern } from './options/table-pattern.js';
 export { combinePruning, type PrunedTable } from './prune/combined-pruning.js';
 export { ageSource, leastUlid, leastUuid } from './prune/row-age.js';
@@ -73,7 +66,6 @@ export { readSnapshotTable, type SnapshotQueries, type SnapshotTableRequest } fr
 export { SnapshotOrder } from './snapshot/snapshot-order.js';
 export {
   parseSnapshotPosition,
-  rowPosition,
   rowValues,
   SNAPSHOT_START,
   snapshotPosition,

@@ -1,3 +1,3 @@
 export { kafka } from './kafka.js';
-export type { KafkaOptions, RecordField, RecordOptions } from './config.js';
+export type { KafkaOptions, RecordOptions } from './config.js';
 export { KafkaSourceError, type KafkaSourceErrorCode } from './errors.js';

@@ -23,13 +23,3 @@ export const SPARE_SENDERS = 1;
 export function raisedLimit(max: number): number {
   return max + 10;
 }
-
-export function takesSnapshot({
-  start,
-  hasRun,
-}: {
-  readonly start: string;
-  readonly hasRun: boolean;
-}): boolean {
-  return start === 'snapshot' && !hasRun;
-}

@@ -14,7 +14,6 @@ import { findAllTables } from '../catalog/outboxes.js';
 import { readTablePrivileges } from '../catalog/privileges.js';
 import { refuseHiddenRows, rowSecurityRemedy } from '../catalog/row-security.js';
 import type { MappedTable } from '../catalog/table.js';
-import { takesSnapshot } from '../config/requirements.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
@@ -30,9 +29,9 @@ export async function attemptReads(
   queries: DiagnosticQueries,
 ): Promise<readonly Finding[]> {
   const { config, offset, server, start } = facts;
-  const reads = { start: config.start ?? 'now', hasRun: offset !== null };
+  const takesSnapshot = config.start === 'snapshot' && offset === null;
   // The stream alone needs no privilege on the table.
-  const isNeeded = readsTable || takesSnapshot(reads);
+  const isNeeded = readsTable || takesSnapshot;
   if (!isNeeded && config.outboxes.length === 0) return [];
   // Other checks report a table that is missing or unusable.
   const tables = await findAllTables(sql, config).catch((): MappedTable[] => []);
@@ -54,7 +53,7 @@ export async function attemptReads(
       /** For a start snapshot, every table has an order, and the server accepts `snapshotWhere`. */
       check: 'postgres-snapshot',
       why: 'The start snapshot needs an order for the existing rows, and a filter that the server accepts.',
-      isDue: takesSnapshot(reads) && selected[0]?.result === 'pass',
+      isDue: takesSnapshot && selected[0]?.result === 'pass',
       run: () => snapshotVerdict(sql, tables, start.code),
     },
   ]);

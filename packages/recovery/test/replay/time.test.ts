@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { startSchema } from '../../src/replay/request/options.js';
 import { targetText } from '../../src/replay/request/targets.js';
-import { normalTime, parseTime } from '../../src/replay/request/time.js';
+import { parseTime } from '../../src/replay/request/time.js';
 
 const NOW = Date.parse('2026-12-25T12:00:00.250Z');
 
@@ -42,11 +42,6 @@ test.each([
 
 test.each(['7', '3M', '2fa', 'ago', 'v1', '16/B374D848:3'])('%j is not a time', (text) => {
   expect(parseTime(text, NOW)).toBeNull();
-});
-
-test('normalTime needs a zone and a real date', () => {
-  expect(normalTime('2026-01-31T12:00Z')).toBe('2026-01-31T12:00:00.000000Z');
-  expect(['2026-01-31T12:00', '2026-02-30T12:00Z', '7d'].map(normalTime)).toEqual([null, null, null]);
 });
 
 test('a replay from a relative time is recognized when it is requested again later', () => {

@@ -1,3 +1,3 @@
-export { OffsetsError, type OffsetsErrorCode } from '../offsets-error.js';
-export { fileOffsets, type FileOffsetsOptions } from './file-offsets.js';
-export { memoryOffsets, type MemoryOffsetsOptions } from './memory-offsets.js';
+export { OffsetsError } from '../offsets-error.js';
+export { fileOffsets } from './file-offsets.js';
+export { memoryOffsets } from './memory-offsets.js';

@@ -1,3 +1,3 @@
-export { OffsetsError, type OffsetsErrorCode } from '../offsets-error.js';
-export type { RedisCluster, RedisConnection, RedisOffsetsOptions } from './options.js';
+export { OffsetsError } from '../offsets-error.js';
+export type { RedisOffsetsOptions } from './options.js';
 export { redisOffsets } from './redis-offsets.js';

@@ -1,3 +1,3 @@
 export { deadLetters, impliedStore } from './create.js';
-export { LettersError, type LettersErrorCode } from './database/errors.js';
+export { LettersError } from './database/errors.js';
 export type { DeadLettersOptions } from './database/options.js';

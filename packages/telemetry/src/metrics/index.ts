@@ -1,6 +1,6 @@
-export { MetricsError, type MetricsErrorCode } from './errors.js';
-export { HISTOGRAMS, type HistogramSpec } from './histograms.js';
-export type { Instrument, Sample } from './instrument.js';
+export { MetricsError } from './errors.js';
+export { HISTOGRAMS } from './histograms.js';
+export type { Instrument } from './instrument.js';
 export { INSTRUMENTS } from './instruments.js';
 export {
   openTelemetryMetrics,

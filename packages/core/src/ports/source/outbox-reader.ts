@@ -22,13 +22,6 @@ export interface RowSuccession {
  */
 export type ScannedRows = 'insertion' | 'all' | 'filtered-out';
 
-/** Only in the signatures of members that are no longer used. */
-export interface ColumnValue {
-  readonly column: string;
-  readonly kind: 'counter' | 'time';
-  readonly value: bigint;
-}
-
 /** The values by which some rows of one table could be ordered. */
 export interface OrderedRows {
   readonly table: string;

@@ -25,9 +25,9 @@ export interface ControlRecord extends Controls {
 export interface StateStore {
   /**
    * Null if the tables can be used, and otherwise the error that says why not: they are missing, or the role lacks a
-   * privilege. With `create` it first tries to create them.
+   * privilege. It first tries to create them.
    */
-  open(options: { readonly create: boolean }): Promise<Error | null>;
+  open(options: { readonly create: true }): Promise<Error | null>;
   /**
    * Null if the pipeline has no record, or the tables do not exist yet. Returns `known` itself, without transferring it, if
    * its revision is current.

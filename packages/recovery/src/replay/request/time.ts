@@ -18,7 +18,6 @@ export const TIME_EXAMPLES = '7d, 2h ago, 2026-12-18, 2026-12-18 10:00 or 2026-1
 
 const ABSOLUTE =
   /^(\d{4})-(\d\d?)-(\d\d?)(?:[T ](\d\d?):(\d\d)(?::(\d\d))?(?:\.(\d+))?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?$/i;
-const WITH_ZONE = /^\d{4}-\d\d-\d\dT.*(Z|[+-]\d\d:\d\d)$/;
 const RELATIVE = /^((?:\d{1,9}(?:\.\d{1,9})? ?[A-Za-z]+ ?)+?)(?: ago)?$/;
 
 const MINUTE = 60_000;
@@ -44,12 +43,6 @@ export function parseTime(text: string, now: number = Date.now()): ParsedTime | 
 /** Like `parseTime`, for a text that must be a time. */
 export function requireTime(text: string): ParsedTime | TimeProblem {
   return parseTime(text) ?? { problem: `is not a time such as ${TIME_EXAMPLES}` };
-}
-
-/** The instant of an ISO 8601 time with its zone; null for any other text. */
-export function normalTime(text: string): string | null {
-  const time = WITH_ZONE.test(text) ? parseTime(text) : null;
-  return time !== null && 'instant' in time ? time.instant : null;
 }
 
 function relativeTime(text: string, now: number): ParsedTime | TimeProblem | null {

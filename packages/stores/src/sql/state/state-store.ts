@@ -31,11 +31,10 @@ export class SqlState implements StateStore {
     this.instances = new SqlInstances(access, this.heartbeats);
   }
 
-  async open({ create }: { readonly create: boolean }): Promise<Error | null> {
+  async open(): Promise<Error | null> {
     try {
-      const { from } = await this.#access.migrate({ apply: create });
-      // A read-only MySQL server refuses even to explain a write, and a command must still be able to read.
-      if (create || from === null || (await this.#isWritable())) await this.#access.checkPrivileges();
+      await this.#access.migrate({ apply: true });
+      await this.#access.checkPrivileges();
       return null;
     } catch (error) {
       // Only an error from the server has a cause. One without, as for tables of a newer release, must stop the caller.
@@ -73,12 +72,6 @@ export class SqlState implements StateStore {
       ),
     );
     return changed === 1;
-  }
-
-  async #isWritable(): Promise<boolean> {
-    const { isPrimary } = this.#access.namespace.dialect;
-    const [row] = await this.#access.rows(`select case when ${isPrimary} then 1 else 0 end as writable`, []);
-    return Number(row?.['writable']) === 1;
   }
 
   #decode(pipeline: string, text: string): Omit<ControlRecord, 'revision'> {
