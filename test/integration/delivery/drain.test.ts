@@ -272,7 +272,7 @@ describe.each(sourceKinds)('%s: it stops promptly', (kind) => {
     expect(standby.status().state).toBe('stopped');
   });
 
-  test('while Redis is away; what could not be saved comes again', async () => {
+  test('while Redis is away, and the next start resumes at the checkpoint', async () => {
     await using redis = await startRedis({ exclusive: true });
     await using outbox = await testOutbox(kind);
     await using pipelines = new Pipelines(outbox, 'drain');
@@ -300,7 +300,8 @@ describe.each(sourceKinds)('%s: it stops promptly', (kind) => {
     await history.untilSucceeded(3);
     const judgement = outbox.check(await witness.events(), history);
     expect(judgement).toMatchObject(faultless);
-    expect(idsOf(judgement.duplicates)).toEqual([b]);
+    // The stop may give up a commit that waits for Redis before the next one has stored the checkpoint of b.
+    expect([[], [b]]).toContainEqual(idsOf(judgement.duplicates));
     expect([a, b, c]).toEqual([...history.succeeded]);
   });
 });

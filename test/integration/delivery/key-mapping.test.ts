@@ -64,6 +64,8 @@ async function parkedUnder(kind: DatabaseKind, first: Mapping) {
         () => expect.fail('it started'),
         (error: unknown) => error as StrandlineError,
       ),
+    /** Of the SQL store. */
+    schema: kind === 'postgres' ? 'strandline' : `strandline_${new URL(outbox.url).pathname.slice(1)}`,
     async sql(text: string): Promise<void> {
       const { db } = outbox as unknown as { db: { pool: { query(text: string): Promise<unknown> } } };
       await db.pool.query(text);
@@ -102,7 +104,7 @@ describe.each(sourceKinds)('%s: a changed key mapping', (kind) => {
 
   test('is refused for dead letters without a recorded mapping', async () => {
     await using shop = await parkedUnder(kind, {});
-    await shop.sql('drop table strandline_key_mappings');
+    await shop.sql(`drop table ${shop.schema}.strandline_key_mappings`);
     expect(await shop.refusal({ key: 'id' })).toMatchObject(REFUSED);
     await shop.sql('delete from outbox');
     expect(await shop.refusal({ key: ['key', 'id'] })).toMatchObject(REFUSED);
