@@ -300,6 +300,7 @@ describe('a backlog from before a mapped column', () => {
 
   test('was replaced is read with the old mapping, and the rest with the new one', async () => {
     await using app = await Deployment.create(server);
+    app.settings = { onUndeliverable: 'stop' };
     await app.startWithRow();
     await app.stop();
     await app.sql(row(2), 'alter table outbox drop payload, add body text', row(3));
@@ -344,7 +345,9 @@ test.each([
 );
 
 test('messages in a LATIN1 database keep their text', async () => {
+  await using utf8 = await testDatabase();
   await using app = await Deployment.create(server, PLAIN, 'LATIN1');
+  app.settings = { deadLetters: deadLetters({ postgres: { url: utf8.url } }) };
   await app.start({ messages: { prefix: 'événement' } });
   await app.sql(
     `select pg_logical_emit_message(true, 'événement', '{"id":1,"key":"Zoë"}'::text)`,
@@ -417,8 +420,8 @@ describe('the slot', () => {
     await app.define().offset.set('earliest');
     await app.startWithRow();
     await app.sql(`begin; ${row(2)}; prepare transaction 'two'`, "commit prepared 'two'");
-    await app.repair(await app.failure('PG_SLOT_MISMATCH'));
-    await app.delivers(1, 2);
+    await app.follow(await app.failure('PG_SLOT_MISMATCH'), SNAPSHOT);
+    await app.delivers(1, 1, 2);
   });
 
   // Last, because it changes a setting of the server.
