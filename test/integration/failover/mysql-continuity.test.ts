@@ -81,7 +81,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     // The start record is the only thing that it must write on the source's server.
     await using elsewhere = await testDatabase();
     app.store = () => deadLetters({ postgres: { url: elsewhere.url } });
-    await app.sql(`revoke insert on strandline_${app.name}.* from ${app.name}`);
+    await app.sql(`revoke insert on \`strandline\\_${app.name}\`.* from ${app.name}`);
     await app.start();
     await app.followSql(await app.failure('MYSQL_OFFSET_MISSING'));
     await app.insert(1);
@@ -634,7 +634,7 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
       app.server = replica;
       await app.start();
       const error = await app.failure('MYSQL_OFFSET_FOREIGN');
-      expect(error.remedy).toMatch(/^Has the pipeline's database moved here\?/);
+      expect(error.remedy).toMatch(/^Has the pipeline's database moved here, or is this a copy\?/);
       app.server = primary;
       await app.deliver(3);
       app.server = app.primary = replica;
