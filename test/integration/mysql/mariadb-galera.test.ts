@@ -66,8 +66,9 @@ describe('Galera nodes that number their own GTIDs', { timeout: 120_000 }, () =>
     const { identity, watermark } = await savedOffset(app);
     expect(watermark).toMatch(/\.\d+:\d+:0;/);
     // As read from a node with the same name, on which the transaction has another place.
+    const { readTo: _readTo, ...unmarked } = identity;
     const elsewhere = {
-      identity: { ...identity, readTo: '' },
+      identity: unmarked,
       watermark: watermark.replace(/:\d+:0;/, ':4:0;'),
     };
     await app.changeOffset(elsewhere);

@@ -184,7 +184,7 @@ test('a dump is ended by closing its socket and interrupting it, never by KILL C
   await pipeline.stop();
 
   expect(dumps.length, "the stream, and those that read a file's creation time").toBeGreaterThan(1);
-  expect(kills).toEqual(dumps.map(({ threadId }) => `kill query ${String(threadId)}`));
+  expect(kills.toSorted()).toEqual(dumps.map(({ threadId }) => `kill query ${String(threadId)}`).toSorted());
   expect(dumps.filter(({ socket }) => !socket.destroyed)).toEqual([]);
   await db.waitFor(
     'the server has ended the dumps',

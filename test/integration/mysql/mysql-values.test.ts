@@ -19,7 +19,6 @@ function valuesPipeline(
     name: uniqueName(),
     source: mysql({ url: db.url, serverId: db.serverId(), start: 'snapshot', ...more, outbox }),
     offsets: memoryOffsets(),
-    drainTimeout: 0,
     onUndeliverable: 'stop',
     log: new TestLog(),
     handle: (event) => void events.push(event),

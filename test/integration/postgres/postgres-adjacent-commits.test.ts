@@ -3,6 +3,7 @@ import {
   faultless,
   PipelineRuns,
   PostgresTestOutbox,
+  testDatabase,
   type CommittedEvent,
   type OutboxSession,
   type PostgresTransaction,
@@ -28,7 +29,14 @@ test.each([
     const witness = await outbox.witness();
     await using one = await outbox.session();
     await using other = await outbox.session();
-    await using runs = await PipelineRuns.prepare(outbox, { name: 'touching', behaviour: { hold: ['*'] } });
+    // Nor may the pipeline's checkpoint.
+    await using store = await testDatabase();
+    const letters = { postgres: { url: store.url } };
+    await using runs = await PipelineRuns.prepare(outbox, {
+      name: 'touching',
+      letters,
+      behaviour: { hold: ['*'] },
+    });
     const { history } = runs;
     let run = await runs.start();
 

@@ -148,6 +148,8 @@ class CrashingRuns {
       commitInterval: 10,
       concurrency: CONCURRENCY,
       window: { events: window },
+      // Otherwise the held keys would overflow, and leave no gaps between the settled ranges.
+      maxPerKey: window,
       drainTimeout: 0,
       log: this.app.log,
       handle: (event, { attempt, signal }) =>
@@ -395,20 +397,20 @@ describe('several processes that start for the first time at once', () => {
     await outbox.insert(rowsOf('a', 'b', 'c'));
     const keys = `hashtext('strandline'), hashtext('${outbox.db.slot()}')`;
     await lock.run(`SELECT pg_advisory_lock(${keys})`);
-    let loads = 0;
     const states = (): string[] => pipelines.map((pipeline) => pipeline.status().state).toSorted();
     const pipelines = [1, 2].map(() => {
-      const store = stage.shared.offsets;
-      const offsets = offsetsWith(store, { load: (name) => store.load(name).finally(() => (loads += 1)) });
       // Nothing settles before the other process has had its turn.
       const handle = async (event: OutboxEvent): Promise<void> => {
         await waitUntil('the other one stands by', () => states().includes('standby'));
         stage.record(event);
       };
-      return stage.define(handle, { offsets });
+      return stage.define(handle);
     });
     const started = Promise.all(pipelines.map((pipeline) => pipeline.start()));
-    await waitUntil('both have looked', () => loads === 2);
+    await outbox.db.waitFor(
+      'both have looked, and ask for the lock',
+      `SELECT count(*) = 2 FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'select pg_try_advisory_lock%'`,
+    );
     await lock.run(`SELECT pg_advisory_unlock(${keys})`);
     await started;
     await stage.untilHandled(['1', '2', '3', ...(await outbox.insert(rowsOf('after')))]);
