@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { problemsOf } from '@strandline/pipeline';
-import { TcpProxy, waitUntil } from '@strandline/test-kit';
-import { postgres, type Pipeline } from 'strandline';
+import { TcpProxy, testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters, postgres, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { Cluster } from '../shared/postgres-cluster.js';
 import { connect, Deployment, PLAIN, row, run } from '../shared/postgres-deployment.js';
@@ -95,7 +95,14 @@ test('a WAL sender that is at work is reported, and not taken for a dead one, ho
 test("with synchronous_standby_names = '*', only a real standby acknowledges commits", async () => {
   using cluster = new Cluster();
   await using primary = await cluster.start('primary');
+  await using store = await testDatabase();
   await using app = await Deployment.create(primary, `${PLAIN}; create table other (id int)`);
+  // On this server the checkpoint would wait for a standby too. Each start needs a store that is not closed.
+  app.settings = {
+    get deadLetters() {
+      return deadLetters({ postgres: { url: store.url } });
+    },
+  };
   await primary.stop();
   cluster.copyAsStandby('primary', 'standby');
   await primary.start();
