@@ -249,7 +249,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.sql('rename table outbox to moved', `grant select on moved to ${app.name}`, row(2, 'moved'));
     app.options.outbox = { table: 'moved', id: 'id', key: 'k' };
     await app.start();
-    await app.repair(await app.failure('MYSQL_OFFSET_FOREIGN'));
+    await app.follow(await app.failure('MYSQL_OFFSET_FOREIGN'), 'set');
     await app.delivered(1, 2);
   });
 
@@ -614,6 +614,8 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await app.start();
     await waitUntil('nothing holds pruning back', async () => (await app.heldBack()) === '');
     await app.stop();
+    await replica.catchUp();
+    await (await app.define()).offset.set('now');
     await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
     expect(await app.heldBack()).toContain('MYSQL_NOT_LOGGED');
   });

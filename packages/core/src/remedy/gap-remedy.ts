@@ -18,6 +18,8 @@ export interface GapWays {
   readonly withoutTable?: Remedy | undefined;
   /** Makes the remedy from the steps. By default they are all of it. */
   readonly around?: ((steps: Remedy) => RemedyLike) | undefined;
+  /** For a foreign offset, an answer that comes before "moved or copied". */
+  readonly orElse?: readonly [answer: string, steps: RemedyLike] | undefined;
   /** The whole remedy for a pipeline without a history, if it has a better way than `reread`. */
   readonly withoutHistory?: RemedyLike | undefined;
 }

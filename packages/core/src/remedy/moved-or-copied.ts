@@ -22,10 +22,17 @@ export const COPY = 'this is a copy, or was recreated for development or tests';
  *
  * @param ifMoved the steps that keep every event. They begin in lower case.
  * @param undelivered what a reset would give up, if it was counted
+ * @param orElse a further answer, which comes first
  */
-export function movedOrCopied(pipeline: string, ifMoved: RemedyLike, undelivered?: number): Remedy {
+export function movedOrCopied(
+  pipeline: string,
+  ifMoved: RemedyLike,
+  undelivered?: number,
+  orElse?: readonly [string, RemedyLike],
+): Remedy {
   return question(
     "Has the pipeline's database moved here, or is this a copy?",
+    ...(orElse === undefined ? [] : [orElse]),
     [MOVED_HERE, ifMoved],
     [COPY, resetting(pipeline, undelivered)],
   );

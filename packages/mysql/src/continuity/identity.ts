@@ -1,9 +1,9 @@
-import { MOVED_HERE, parseIdentity, type Offset, type Remedy, type SourceIdentity } from '@strandline/core';
+import { MOVED_HERE, parseIdentity, type GapWays, type Offset, type SourceIdentity } from '@strandline/core';
 import { leavingTables, movedOrShared, movedTable } from '@strandline/source-kit';
 import type { ServerFacts } from '../catalog/server.js';
 import { anchorOf, type SourceTables } from '../catalog/source-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { recover, REREAD } from '../config/remedies.js';
+import { recover } from '../config/remedies.js';
 
 /** The server and table to which an offset belongs. */
 export interface MysqlIdentity extends SourceIdentity {
@@ -47,22 +47,20 @@ export function checkIdentity(
       `it was saved for ${String(names[field])}, but this is ${here[field]}`,
     watermark,
     field === 'table'
-      ? movedOrShared(
-          [
-            `only the table was renamed${'outboxes' in here ? ', or the outbox option added or removed' : ''}`,
-            leavingTables(watermark),
-          ],
-          [MOVED_HERE, REREAD],
-        )
+      ? [
+          `only the table was renamed${'outboxes' in here ? ', or the outbox option added or removed' : ''}`,
+          leavingTables(watermark),
+        ]
       : undefined,
   );
 }
 
-export function foreign(owner: string, position: string, withoutHistory?: Remedy): Error {
+export function foreign(owner: string, position: string, orElse?: GapWays['orElse']): Error {
+  const others = orElse === undefined ? [] : [orElse];
   return new MysqlSourceError(
     'MYSQL_OFFSET_FOREIGN',
     `The position belongs to ${owner}.`,
-    recover({ around: (steps) => movedOrShared([MOVED_HERE, steps]), withoutHistory }),
+    recover({ around: (steps) => movedOrShared(...others, [MOVED_HERE, steps]), orElse }),
     { position },
   );
 }

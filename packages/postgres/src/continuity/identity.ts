@@ -7,7 +7,7 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import type { Coverage } from '../catalog/coverage.js';
-import { recover, reread, RESUME_AT_SLOT } from '../config/remedies.js';
+import { recover } from '../config/remedies.js';
 import { PostgresSourceError } from '../config/errors.js';
 
 /** The fields with which an offset identifies its log. */
@@ -59,14 +59,5 @@ export function checkOwner(
 
 /** A new pipeline name does not help: its new slot would skip the rows that the existing one holds. */
 function foreignRemedy(slot: string | null): Remedy {
-  return recover(slot, {
-    around: (steps) => movedOrShared([MOVED_HERE, steps]),
-    withoutHistory:
-      slot === null
-        ? undefined
-        : movedOrShared(
-            ['it has kept its slot, as after pg_upgrade or a rename', RESUME_AT_SLOT],
-            ['it was moved or restored here, and the slot is a new one', reread(slot)],
-          ),
-  });
+  return recover(slot, { around: (steps) => movedOrShared([MOVED_HERE, steps]) });
 }
