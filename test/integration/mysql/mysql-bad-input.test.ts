@@ -48,7 +48,7 @@ describe.each(bothKinds)('what can not work says why and what to do: %s', (kind)
 
   test.each([
     ['MYSQL_BINLOG_FORMAT', 'binlog_format', 'MIXED', 'ROW'],
-    ['MYSQL_BINLOG_FORMAT', 'binlog_format', 'STATEMENT', 'ROW'],
+    ['LETTERS_CONFIG', 'binlog_format', 'STATEMENT', 'ROW'],
     ['MYSQL_ROW_IMAGE', 'binlog_row_image', 'MINIMAL', 'FULL'],
   ])('%s: a server with %s = %s', async (code, name, wrong, right) => {
     const server = await own.fresh(kind);

@@ -2,6 +2,9 @@ import { advise, strandline } from '@strandline/core';
 import { isRefusedLogin, mayPass, TIME_LIMIT_REMEDY, type SqlErrorKind } from '@strandline/sql';
 import { blocked, LettersError, notPrimary, PERHAPS_DROPPED, setUpOr, unavailable } from './errors.js';
 
+/** ER_BINLOG_STMT_MODE_AND_ROW_ENGINE: at READ COMMITTED, InnoDB can log only rows. */
+const STATEMENT_FORMAT = 1665;
+
 /** Whether the store waits for the database. A time limit or an unknown error is no reason to reject a dead letter either. */
 export function isUnavailable(kind: SqlErrorKind): boolean {
   return mayPass(kind) || kind === 'time-limit' || kind === 'unknown';
@@ -74,6 +77,14 @@ export function explain(
         details,
       );
     default:
+      // A start writes here before the source has checked its server, so this must name the setting too.
+      if ('errno' in cause && cause.errno === STATEMENT_FORMAT)
+        return new LettersError(
+          'LETTERS_CONFIG',
+          `The dead-letter database at ${name} cannot be written while binlog_format is STATEMENT.`,
+          advise`Set binlog_format to ROW on that server. If it has the outbox, ${strandline('doctor')} says how.`,
+          { cause },
+        );
       return new LettersError(
         'LETTERS_REFUSED',
         `The dead-letter database at ${name} rejected the statement (${reason}).`,
