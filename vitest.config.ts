@@ -43,7 +43,7 @@ const longUnits = [
   'packages/strandline/test/replay-warnings.test.ts',
   'test/architecture/surface.test.ts',
   'test/kit/test/judge-properties.test.ts',
-  'packages/delivery/test/dead-letters/{active-keys,failing-keys,isolation,release}.test.ts',
+  'packages/delivery/test/dead-letters/{active-keys,crashes,failing-keys,isolation,release}.test.ts',
   'packages/delivery/test/engine/{groups,hanging-groups,outages,rate-limits}.test.ts',
   'packages/pipeline/test/origins/origins.test.ts',
 ];

@@ -12,8 +12,8 @@
 export const QUICK = {
   unitProjects: ['unit', 'alone'],
   serverProjects: ['simulation', 'promises'],
-  /** Names of tests that `test:ci` runs instead. Without them, some promises would have no test on MySQL. */
-  leftToCi: ['(?:^| )mysql: .*(?:200,000 rows|killed|5000 rows)'],
+  /** Names of tests that `test:ci` runs instead. They are slow, and without them some promises would have no test on MySQL. */
+  leftToCi: ['(?:^| )mysql: .*(?:200,000 rows|killed|however long)', 'killed .*: mysql,', '5000 rows'],
   /** Names of tests that the part `variants` runs instead: the third database, and slow variants of a test that stays. */
   deferred: [
     'mariadb',
