@@ -1,7 +1,8 @@
 import { renameSync, rmSync } from 'node:fs';
-import { waitUntil } from '@strandline/test-kit';
-import { postgres } from 'strandline';
+import { testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters, postgres } from 'strandline';
 import { expect, test } from 'vitest';
+import { withoutHistory } from '../shared/history-stage.js';
 import { Cluster, filler } from '../shared/postgres-cluster.js';
 import { Deployment, row, run } from '../shared/postgres-deployment.js';
 
@@ -88,11 +89,18 @@ test('after a failover, pipelines continue on the standby unless it lacks an eve
 test('a crash is survived; a restored disk is found, also after its log has passed the offset', async () => {
   using cluster = new Cluster();
   await using server = await cluster.start('server');
+  await using elsewhere = await testDatabase();
   await using running = await Deployment.create(server);
   await using idle = await Deployment.create(server);
   await using busy = await Deployment.create(server);
   const apps = [running, idle, busy];
   idle.hasHistory = false;
+  // A store on the restored disk would go back too, and its checkpoint would let this one continue without a loss.
+  idle.settings = {
+    get deadLetters() {
+      return withoutHistory(deadLetters({ postgres: { url: elsewhere.url } }));
+    },
+  };
   for (const app of apps) await app.startWithRow();
   for (const app of apps) await app.caughtUp();
   await server.stop('immediate');

@@ -11,7 +11,7 @@ import {
   waitUntil,
   type TestDatabase,
 } from '@strandline/test-kit';
-import { postgres, type PostgresOptions, type Source } from 'strandline';
+import { deadLetters, postgres, type PostgresOptions, type Source } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { FAST_RECONNECT, reconnects, startRun } from '../shared/liveness-run.js';
 
@@ -78,7 +78,10 @@ describe('a half-open connection to Postgres is replaced', () => {
     await using db = await testDatabase();
     await createOutbox(db);
     await using proxy = await TcpProxy.startPlain(db.url);
-    await using run = await startRun(through(proxy, db));
+    // The proxy counts connections, so those of the SQL store go past it.
+    await using run = await startRun(through(proxy, db), {
+      deadLetters: deadLetters({ postgres: { url: db.url } }),
+    });
     proxy.freezeLater(freeze);
     await db.pool.query(
       `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1`,

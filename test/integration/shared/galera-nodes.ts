@@ -56,6 +56,9 @@ export async function savedOffset(app: InitProject): Promise<Offset> {
   return (await app.offset()) ?? expect.fail('There is no offset.');
 }
 
+/** Of the config's own copy of Strandline, which recognizes that copy's errors. */
 export async function recovery(app: InitProject): Promise<LogRecovery> {
-  return (await app.source.recovery?.(app.request)) ?? expect.fail('The source has no recovery.');
+  return (
+    (await (await app.define()).source.recovery?.(app.request)) ?? expect.fail('The source has no recovery.')
+  );
 }

@@ -187,9 +187,9 @@ export class Deployment implements AsyncDisposable {
     await this.release();
     const commands = /(?:select|alter table|insert into|create publication) [^;]+;|`strandline [^`]+`/g;
     for (const [command] of sentence.matchAll(commands)) {
-      if (command.startsWith('`strandline offsets reset')) await this.define().offset.reset();
-      else if (command.startsWith('`strandline offsets set earliest'))
-        await this.define().offset.set('earliest');
+      await using pipeline = this.define();
+      if (command.startsWith('`strandline offsets reset')) await pipeline.offset.reset();
+      else if (command.startsWith('`strandline offsets set earliest')) await pipeline.offset.set('earliest');
       else await this.sql(command);
     }
     await this.start(sentence.includes("start: 'snapshot'") ? { start: 'snapshot' } : {});
