@@ -38,6 +38,8 @@ test('vitest finds every test file of the repository, in one project', () => {
 const NAMES = [
   'postgres: a plain test',
   'mysql: a process is killed',
+  'a process is killed under load: mysql, with offsets in a file',
+  'postgres: a transaction of 5000 rows',
   'mysql: a process is killed among wide rows',
   'mariadb: a plain test',
   'postgres: however many gaps',
