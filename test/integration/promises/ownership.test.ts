@@ -14,6 +14,7 @@ import {
 } from '@strandline/test-kit';
 import {
   deadLetters,
+  type DeadLettersOptions,
   type DeadLetterStore,
   type HandlerContext,
   type OutboxEvent,
@@ -56,13 +57,17 @@ function runs(pipeline: Pipeline): () => boolean {
   return () => pipeline.status().state === 'running';
 }
 
-/** The default SQL store behind a proxy. It gives up each dead connection as soon as the sources below do. */
-function storeBehind(proxy: TcpProxy): DeadLetterStore {
-  const url = asReader(proxy.url);
+/** The default SQL store, with timeouts as short as those of the sources below. */
+function impatientStore(outboxUrl: string): DeadLettersOptions {
+  const url = asReader(outboxUrl);
   const place = url.startsWith('postgres')
     ? { postgres: { url }, schema: 'strandline' }
     : { mysql: { url }, schema: `strandline_${new URL(url).pathname.slice(1)}` };
-  return deadLetters({ ...place, connectTimeout: 1_000, statementTimeout: 2_000 });
+  return { ...place, connectTimeout: 1_000, statementTimeout: 2_000 };
+}
+
+function storeBehind(proxy: TcpProxy): DeadLetterStore {
+  return deadLetters(impatientStore(proxy.url));
 }
 
 // take-overs.test.ts and the source conformance suite cover a takeover after a graceful stop.
@@ -122,6 +127,8 @@ describe.each(sourceKinds)('%s: a former owner that was paused during a takeover
       name: 'stopped',
       tuning: { concurrency: 4, retry: { initialDelay: 5, maxDelay: 50, attempts: 1_000 } },
       behaviour: { delay: 10, failRate: 0.1 },
+      // An owner that is paused inside a transaction keeps its lock in the store for three times `statementTimeout`.
+      letters: impatientStore(outbox.url),
     });
     const owner = await pipelines.start();
     const standby = await pipelines.start();
