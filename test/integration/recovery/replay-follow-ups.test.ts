@@ -67,11 +67,12 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
     await using outbox = await testOutbox('postgres');
     await using database = await InboxDatabase.create('postgres');
     await using pipelines = new Pipelines(outbox, 'orders');
-    let isGuarded = true;
+    let checksReplay = true;
     let written = 0;
     const run = (): Promise<number> => Promise.resolve((written += 1));
     const write: Write = async ({ replay }) => {
-      if (!(isGuarded && replay)) await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
+      if (!(checksReplay && replay))
+        await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
     };
     const pipeline = await pipelines.start(handlerOf(database, write) as never, {
       deadLetters: deadLetters({ postgres: { url: database.url } }),
@@ -90,7 +91,7 @@ test.each<[string, (database: InboxDatabase, write: Write) => unknown, object]>(
     const guarded = await (await pipeline.rebuild()).finished;
     expect([guarded.events, written, guarded.warnings]).toEqual([44, 4, undefined]);
 
-    isGuarded = false;
+    checksReplay = false;
     for (const selection of [{}, { keys: ['k0', 'k1'] }])
       expect(await (await pipeline.rebuild(selection)).finished).toMatchObject({
         state: 'completed',
@@ -105,11 +106,12 @@ test('a rebuild stops at a follow-up event, and finishes once the call is guarde
   await using outbox = await testOutbox('postgres');
   await using database = await InboxDatabase.create('postgres');
   await using pipelines = new Pipelines(outbox, 'orders');
-  let isGuarded = false;
+  let checksReplay = false;
   let written = 0;
   const run = (): Promise<number> => Promise.resolve((written += 1));
   const write: Write = async ({ replay }) => {
-    if (!(isGuarded && replay)) await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
+    if (!(checksReplay && replay))
+      await insertEvent({ dialect: 'postgres', run }, { key: 'a', type: 'next' });
   };
   const pipeline = await pipelines.start(database.handler(counting(write)), {
     deadLetters: deadLetters({ postgres: { url: database.url } }),
@@ -119,7 +121,7 @@ test('a rebuild stops at a follow-up event, and finishes once the call is guarde
   await waitUntil('the events are applied', () => pipeline.totals().settled === 8);
 
   await expect((await pipeline.rebuild()).finished).rejects.toThrow('Put the call under if (!ctx.replay)');
-  isGuarded = true;
+  checksReplay = true;
   expect(await (await pipeline.rebuild()).finished).toMatchObject({ state: 'completed', complete: true });
   expect(written).toBe(8);
 });

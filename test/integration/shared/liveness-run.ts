@@ -3,7 +3,7 @@ import { definePipeline, memoryOffsets, type Pipeline, type PipelineOptions, typ
 
 export const FAST_RECONNECT = { reconnect: { initialDelay: 20, maxDelay: 200 } };
 
-interface Setup extends Partial<Pick<PipelineOptions, 'offsets' | 'window'>> {
+interface Setup extends Partial<Pick<PipelineOptions, 'offsets' | 'deadLetters' | 'window'>> {
   readonly behaviour?: HandlerBehaviour;
 }
 
