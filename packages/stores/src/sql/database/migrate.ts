@@ -118,13 +118,11 @@ async function refuseLostTables(
 
 /** The group's tables that exist. Throws `LETTERS_SCHEMA` for tables of a newer version. */
 export async function existingTables(
-  transactions: Transactions,
+  session: SqlSession,
   namespace: Namespace,
   group: TableGroup,
 ): Promise<readonly GroupTable[]> {
-  const { missingTables } = await transactions.run((session) =>
-    planMigrations(session, schemaOf(namespace, group)),
-  );
+  const { missingTables } = await planMigrations(session, schemaOf(namespace, group));
   return group.tables.filter(({ name }) => !missingTables.includes(namespace.prefix + name));
 }
 

@@ -17,7 +17,8 @@ export async function pipelineRows(
 ): Promise<readonly { readonly table: string; readonly rows: number }[]> {
   const found: { table: string; rows: number }[] = [];
   for (const group of groups) {
-    for (const { name, ofPipeline } of await existingTables(transactions, namespace, group)) {
+    const tables = await transactions.run((session) => existingTables(session, namespace, group));
+    for (const { name, ofPipeline } of tables) {
       const selection = {
         table: tableName(namespace, name),
         where: ofPipeline?.(namespace) ?? 'pipeline_hash = ?',

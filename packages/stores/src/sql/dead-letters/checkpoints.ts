@@ -23,7 +23,8 @@ export class SqlCheckpoints implements CheckpointStore, OperationCheckpoints {
   readonly #tables: Tables;
   readonly #writes: OwnerWrites;
   readonly #links: Links;
-  #hasTable = false;
+  /** Null before the first call, and after an error, when the table may be gone. */
+  #hasTable: boolean | null = null;
 
   constructor(transactions: Transactions, tables: Tables, writes: OwnerWrites, links: Links) {
     this.#links = links;
@@ -72,12 +73,15 @@ export class SqlCheckpoints implements CheckpointStore, OperationCheckpoints {
   }
 
   async #select(condition: string, values: readonly Value[]): Promise<StoredOwner[]> {
-    if (!this.#hasTable) {
-      const existing = await existingTables(this.#transactions, this.#tables, DEAD_LETTER_GROUP);
-      if (!existing.some(({ name }) => name === 'letter_owners')) return [];
+    if (this.#hasTable !== true) {
+      // The first call begins a transaction, so that a read-only server is refused. Later ones save its two round trips.
+      const existing = await this.#transactions[this.#hasTable === null ? 'run' : 'read']((session) =>
+        existingTables(session, this.#tables, DEAD_LETTER_GROUP),
+      );
+      this.#hasTable = existing.some(({ name }) => name === 'letter_owners');
+      if (!this.#hasTable) return [];
     }
-    // After an error the table may be gone.
-    this.#hasTable = false;
+    this.#hasTable = null;
     const rows = await this.#transactions.rows(
       `select pipeline_name, epoch, watermark from ${this.#tables.owners} ${condition}`,
       values,
