@@ -1,6 +1,6 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { STOCK, testDatabase, waitUntil } from '@strandline/test-kit';
-import { deadLetters, postgres } from 'strandline';
+import { deadLetters, postgres, type OutboxEvent } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row } from '../shared/postgres-deployment.js';
 
@@ -101,6 +101,34 @@ describe('a change that keeps a row out of the stream', () => {
     await waitUntil('it waits for the writer', () => app.log.has('waits for open outbox transactions'));
     await writer.query('commit');
     await app.failure('PG_PUBLICATION_CHANGED');
+  });
+
+  test('is found after a restart, if the server sent the row only because of the commit before it', async () => {
+    await using app = await Deployment.create(server);
+    await using writer = await connect(app.admin);
+    await app.startWithRow();
+    await app.release();
+    await app.sql(INSERTS_OFF);
+    await writer.query(`begin; ${row(3)}`);
+    const [between] = await app.sql(INSERTS_ON, row(2), 'select pg_current_wal_flush_lsn() as lsn');
+    await writer.query('commit');
+
+    const seen: OutboxEvent[] = [];
+    app.settings.handle = (event: OutboxEvent) => {
+      seen.push(event);
+      if (event.id === '3') throw new Error('not yet');
+      app.events.push(event);
+    };
+    await app.start();
+    await waitUntil('row 3 has failed', () => seen.length > 1);
+    await app.release();
+    // As if a batch had ended between the two commits.
+    app.storage.set(app.offsetName, { ...app.offset, watermark: `${between?.['lsn'] ?? ''}:0` });
+
+    app.settings = {};
+    await app.start();
+    await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
+    await app.delivers(1, 2, 3);
   });
 
   test('is found when its commit is in the log long before it is visible', async () => {

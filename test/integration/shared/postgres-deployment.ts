@@ -49,7 +49,7 @@ export class Deployment implements AsyncDisposable {
   readonly log = new TestLog();
   readonly events: OutboxEvent[] = [];
   options: PostgresOptions = { outbox: MAPPING, slot: this.slot };
-  settings: Partial<Pick<PipelineOptions, 'history' | 'deadLetters' | 'onUndeliverable'>> = {};
+  settings: Partial<Pick<PipelineOptions, 'history' | 'deadLetters' | 'onUndeliverable' | 'handle'>> = {};
   /** False gives it a store that supports none, so that the errors of a gap name other remedies than a repair. */
   hasHistory = true;
   /** The superuser's URL of the database. */
@@ -118,8 +118,8 @@ export class Deployment implements AsyncDisposable {
       offsets: memoryOffsets({ storage: this.storage }),
       log: this.log,
       ...(!this.hasHistory && { deadLetters: withoutHistory(deadLetters(store)) }),
-      ...this.settings,
       handle: (event) => this.events.push(event),
+      ...this.settings,
     });
   }
 

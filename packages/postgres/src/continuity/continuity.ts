@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { advise, strandline, warning, type Position } from '@strandline/core';
+import { advise, strandline, warning, type Position, type SourceIdentity } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
 import { findRecreated } from '../catalog/dropped-outbox.js';
 import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
+import { flushedEnd } from '../catalog/wal.js';
 import { READ_LATER, recover } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
 import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
@@ -42,26 +43,32 @@ export async function checkContinuity(
   access: SlotAccess,
 ): Promise<Continuity> {
   const history = await checkHistory(session, request, from, access);
-  await checkCoverage(session, request, { ...from, lsn: history.lsn }, access);
-  await checkOutboxes(session, request, { ...from, lsn: history.lsn }, access);
+  // Whether the server sends a row whose transaction spans a change of the publication depends on the commits that it has
+  // decoded before. So an audit holds only for a stream that begins where it began, and is repeated for one that begins within it.
+  let auditedTo = minLsn(parseLsn(from.identity['auditedTo'] ?? '') ?? 0n, session.server.walEnd);
+  const altered = { ...from.identity, publicationVersion: '' };
+  const check = async (identity: SourceIdentity, lsn: Lsn): Promise<void> => {
+    for (const audit of [checkCoverage, checkOutboxes])
+      if (await audit(session, request, { ...from, identity, lsn }, access))
+        auditedTo = await flushedEnd(session.sql);
+  };
+  await check(history.lsn < auditedTo ? altered : from.identity, history.lsn);
   const exceptions = session.allowsExceptions ? await settledExceptions(session, request, access) : null;
   if (exceptions !== null && exceptions.hidden > 0) {
     // A removed exception is a change that the fingerprint lacks. The log before the fingerprint was taken has been
     // checked, or an operator has placed the offset and so accepted its gaps.
     const { timeline, exceptionsSince = '' } = from.identity;
     const since = (timeline === session.identity.timeline ? parseLsn(exceptionsSince) : null) ?? 0n;
-    const altered = {
-      ...from,
-      identity: { ...from.identity, publicationVersion: '' },
-      lsn: maxLsn(history.lsn, since),
-    };
-    await checkCoverage(session, request, altered, access);
-    await checkOutboxes(session, request, altered, access);
+    await check(altered, maxLsn(history.lsn, since));
   }
   const tableSince = wasReplaced(from, session)
     ? formatLsn(session.server.walEnd)
     : from.identity['tableSince'];
-  const identity = tableSince === undefined ? session.identity : { ...session.identity, tableSince };
+  const identity = {
+    ...session.identity,
+    ...(tableSince !== undefined && { tableSince }),
+    ...(auditedTo > 0n && { auditedTo: formatLsn(auditedTo) }),
+  };
   return { ...history, exceptions, session: { ...session, identity } };
 }
 
@@ -105,18 +112,19 @@ async function checkHistory(
   };
 }
 
+/** Returns whether the publication had changed, so that the log was audited. */
 async function checkCoverage(
   session: CheckedSession,
   request: SessionRequest,
   from: ContinuityPoint,
   access: SlotAccess,
-): Promise<void> {
+): Promise<boolean> {
   const { slot, signal } = access;
   const { sql, table, identity: now } = session;
   const { identity: before, position } = from;
   const { log, publication, config } = request;
   // Logical messages do not depend on the publication.
-  if (table === null) return;
+  if (table === null) return false;
   const gap = (code: PostgresErrorCode, problem: string): Error => gapError(code, problem, access, position);
   if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
     throw gap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
@@ -180,20 +188,21 @@ async function checkCoverage(
       );
     }
   }
+  return changed;
 }
 
-/** Searches for rows that were inserted into a table of `outboxes` before it joined the publication. */
+/** Searches for rows that were inserted into a table of `outboxes` before it joined the publication. Returns whether it had to. */
 async function checkOutboxes(
   { sql, outboxes, identity: now }: CheckedSession,
   request: SessionRequest,
   { identity: before, position, lsn }: ContinuityPoint,
   access: SlotAccess,
-): Promise<void> {
-  if (outboxes === null) return;
+): Promise<boolean> {
+  if (outboxes === null) return false;
   const altered = (['publication', 'publicationVersion'] as const).some(
     (field) => (before[field] ?? now[field]) !== now[field],
   );
-  if (!altered && before['outboxesVersion'] === outboxes.fingerprint) return;
+  if (!altered && before['outboxesVersion'] === outboxes.fingerprint) return false;
   const joined = await outboxes.coverage.joinedWithin(sql, access.slot);
   // A table that was newly added to the config starts when it joins the publication.
   const patterns = savedPatterns(before);
@@ -201,11 +210,11 @@ async function checkOutboxes(
     .filter(({ table }) => altered || joined.has(table.oid))
     .filter(({ qualified }) => patterns.some((pattern) => pattern.matches(qualified)))
     .map(({ table }) => table);
-  if (tables.length === 0) return;
+  if (tables.length === 0) return false;
   const audit = { tables, former: null, slot: access.slot, from: lsn, signal: access.signal };
   await waitForWriters(sql, audit, request.log);
   const result = await auditLog(request, { ...audit, seek: 'unpublished' });
-  if (result.outcome === 'complete') return;
+  if (result.outcome === 'complete') return true;
   const problem =
     result.outcome === 'gap'
       ? `Rows were inserted into ${result.names} while the publication ${request.publication} did not cover them, beginning with ${String(result.rows)} in transaction ${result.xid}.`

@@ -99,7 +99,7 @@ function identityAt(from: LogStart, isOffset: boolean, session: CheckedSession):
   // An audit decodes the backlog twice, and a running owner would release the offset meanwhile, at every attempt.
   if (isOffset) return from.identity;
   // A bare position comes with the current identity, which does not prove that the publication was the same then.
-  const { publicationVersion, ...rest } = from.identity;
+  const { publicationVersion, auditedTo: _, ...rest } = from.identity;
   return publicationVersion === session.identity.publicationVersion ? rest : from.identity;
 }
 
