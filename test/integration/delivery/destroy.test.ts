@@ -124,12 +124,8 @@ describe('destroy', () => {
       await using unseen = define(a, {}, otherStores());
       await expect(unseen.destroy()).rejects.toMatchObject({ code: 'PG_SLOT_IN_USE' });
     }
-    await using otherEnvironment = define(
-      a,
-      { url: other.url },
-      { handle: inbox(other.pool, () => undefined) },
-    );
-    expect(outcomes(await otherEnvironment.destroy())).toEqual([]);
+    await using otherEnvironment = define(a, { url: other.url });
+    expect(outcomes(await otherEnvironment.destroy())).toEqual([expect.stringMatching(/^kept inbox /)]);
     await using stranger = define(a, {}, otherStores());
     const seenFromAnotherStore = await waitUntil('nothing reads the log', () =>
       stranger.destroy({ dryRun: true }).catch(() => null),
@@ -157,13 +153,13 @@ describe('destroy', () => {
     await using other = await testMysqlDatabase('mysql');
     await db.pool.query('create table outbox (id bigint auto_increment primary key, k varchar(10))');
     const storage = new Map<string, Offset>();
-    const define = ({ url, pool } = db): Pipeline =>
+    const define = (url = db.url): Pipeline =>
       definePipeline({
         name: 'shop',
         source: mysql({ url, outbox: OUTBOX }),
         offsets: memoryOffsets({ storage }),
         log: new TestLog(),
-        handle: inbox(pool, () => undefined),
+        handle: inbox(db.pool, () => undefined),
       });
     {
       await using pipeline = define();
@@ -171,8 +167,8 @@ describe('destroy', () => {
       await db.pool.query("insert into outbox (k) values ('x')");
       await waitUntil('it is handled', () => pipeline.status().settled === 1);
     }
-    await using otherEnvironment = define(other);
-    expect(outcomes(await otherEnvironment.destroy())).toEqual([]);
+    await using otherEnvironment = define(other.url);
+    expect(outcomes(await otherEnvironment.destroy())).toEqual([expect.stringMatching(/^kept inbox /)]);
     await db.pool.query('drop table outbox');
     expect(await destroyed(define)).toEqual([
       expect.stringMatching(/^removed start record/),

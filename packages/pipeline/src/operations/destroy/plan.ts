@@ -32,6 +32,8 @@ export interface Reset {
   readonly together: readonly string[];
 }
 
+const NEVER_RAN = 'the pipeline has not run in this database, so another environment may have recorded them';
+
 /**
  * Lists everything that the pipeline has left on its servers, in the order in which it must be removed:
  *
@@ -86,17 +88,19 @@ export async function planRemoval(
   // Several pipelines can share an inbox that has an explicit name. If `orders` is reset while `billing` continues,
   // clearing their inbox would make `billing` repeat effects after a crash. So a reset clears such an inbox only if it
   // resets every pipeline that the SQL store lists.
-  const owners = reset && (await checkpointsOf(config)?.list());
+  const owners = ((await checkpointsOf(config)?.list()) ?? []).map(({ pipeline }) => pipeline);
   const clearsShared =
-    reset !== undefined &&
-    (owners ?? []).every(({ pipeline }) => pipeline === name || reset.together.includes(pipeline));
+    reset !== undefined && owners.every((one) => one === name || reset.together.includes(one));
+  // The handler has its own connection, which may lead to the database of another environment.
+  const isOwn = reset !== undefined || own.length > 0 || owners.some((one) => names.includes(one));
+  const sharing = clearsShared ? { shared: undefined } : !isOwn && { shared: NEVER_RAN };
   // An inbox's records must be removed too, or a new pipeline of this name would skip the events that have their ids.
   // The handlers are loaded to find their inboxes.
   await config.code.load({ pipeline: name, signal, log });
   signal.throwIfAborted();
   for (const handler of reset?.keepsInbox === true ? [] : config.code.parts) {
     const records = (await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? [];
-    resources.push(...records.map((one) => (clearsShared ? { ...one, shared: undefined } : one)));
+    resources.push(...records.map((one) => ({ ...one, ...sharing })));
   }
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
   // An offset's full name includes a scope that is kept in the SQL store. That store's rows are
