@@ -8,7 +8,7 @@ import { ScriptedLog } from '../../delivery/test/helpers/scripted-log.js';
 import { definePipeline } from '../src/api/define-pipeline.js';
 import { PartitionHarness } from './partitions/partition-harness.js';
 
-// A process of 0.7.0 without a SQL store reads these records, and refuses to pass the events that wait.
+// A process of 0.7.0 without a SQL store reads these records, and refuses to start.
 
 function refuse(): never {
   throw new PermanentError('refused');
@@ -38,31 +38,16 @@ function shop() {
   return { define, write, record };
 }
 
-test('the offset says that a key is parked, also after it was moved, until its dead letters are discarded', async () => {
+test('an owner with a SQL store marks the offset from its claim on, and a move keeps the mark', async () => {
   const { define, write, record } = shop();
   const first = define();
   await first.start();
+  expect(record()).toBe('yes');
   write();
-  await until('the offset says so', () => record() === 'yes');
+  await until('the parked event is saved', () => first.totals().lettersStored.failed > 0);
   await first.stop();
+  expect(record()).toBe('yes');
   await define().offset.set('now');
-  expect(record()).toBe('yes');
-
-  const second = define();
-  await second.start();
-  expect(record()).toBe('yes');
-  await second.deadLetters?.discard('a');
-  await until('it says so, although no event has settled since', () => record() === 'no');
-});
-
-test('events that have overflowed count like parked ones', async () => {
-  const { define, write, record } = shop();
-  const owner = define({ maxPerKey: 2, overflow: 'park' });
-  await owner.start();
-  await owner.control.hold('a');
-  for (let n = 0; n < 6; n += 1) write();
-  await until('they are in the table', () => owner.totals().lettersStored.overflow > 0);
-  await owner.stop();
   expect(record()).toBe('yes');
 });
 
@@ -80,8 +65,4 @@ test('a partition says so with a bookmark, and its offset gets no further field'
   await until('it is saved as settled', () => pipeline.status().savedWatermark === '0:1');
   expect((await harness.offsets.load('orders@0'))?.identity).toEqual(identity);
   expect(await bookmark()).not.toBeNull();
-
-  harness.handle = () => undefined;
-  await pipeline.deadLetters?.retry({ key: 'a' });
-  await expect.poll(bookmark).toBeNull();
 });

@@ -104,7 +104,6 @@ class FinalRelease {
   async #release(stream: SourceStream, marker: HistoryMarker, stopped: Stopped): Promise<void> {
     const { offset, checkpoint, named } = stopped;
     const { epoch } = offset;
-    const { lettersWait } = recordsOf(offset.identity);
     const revision = offset.revision + 1;
     const id = checkpointId(epoch, revision);
     const fieldsAt = await marker(this.#config, stream, offset);
@@ -117,7 +116,7 @@ class FinalRelease {
       await this.#save(epoch, checkpoint);
       throw new Error(UNSETTLED);
     }
-    const records = fieldsOf({ checkpoint: id, lettersWait, ...ownersOf(offset.identity) });
+    const records = fieldsOf({ checkpoint: id, ...ownersOf(offset.identity) });
     const identity = { ...stream.identity, ...fieldsAt(end), ...records };
     const next = { ...offset, identity, watermark: end, revision, savedAt: new Date().toISOString() };
     if ((await this.#config.offsets.commit(this.#config.name, next)) !== 'saved')

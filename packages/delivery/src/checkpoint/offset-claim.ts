@@ -113,27 +113,15 @@ export class OffsetClaim {
     this.#phase = 'open';
   }
 
-  /**
-   * For a partition, and for a pipeline without checkpoints. The former owner may have parked a key since the offset was loaded, so the
-   * claim must not replace a newer identity unread.
-   */
+  /** For a partition, and for a pipeline without checkpoints. */
   async #claimPlain(seed: OffsetSeed): Promise<Offset> {
-    const config = this.#config;
-    const claim = (known: Offset | null, revision?: number): Promise<Offset> => {
-      const { lettersWait } = recordsOf((config.deadLetters && known?.identity) ?? {});
-      const identity = withRecords(withoutRecords(seed.identity), {
-        ...this.#database(),
-        ...this.#owners(known),
-        lettersWait,
-      });
-      return config.offsets.claim(storedAs(config), { ...seed, identity }, revision);
-    };
     // A source may claim without loading.
-    const { saved: loaded } = this.#phase === 'new' ? await this.#require() : this.progress;
-    await this.#approve?.(loaded);
-    if (loaded === null) return claim(null, this.#phase === 'new' ? undefined : NO_REVISION);
-    const fenced = await claim(loaded, config.partition === undefined ? loaded.revision : undefined);
-    return config.partition !== undefined || fenced.revision === loaded.revision ? fenced : claim(fenced);
+    const { saved } = this.#phase === 'new' ? await this.#require() : this.progress;
+    await this.#approve?.(saved);
+    const records = { ...this.#database(), ...this.#owners(saved) };
+    const plain = { ...seed, identity: withRecords(withoutRecords(seed.identity), records) };
+    const revision = saved === null && this.#phase !== 'new' ? NO_REVISION : undefined;
+    return this.#config.offsets.claim(storedAs(this.#config), plain, revision);
   }
 
   /** Null if the former owner has committed since `current` was read, and may have named a newer checkpoint. It is fenced now. */
@@ -194,9 +182,8 @@ export class OffsetClaim {
   }
 
   #identity(seed: OffsetSeed, offset: Offset | null): SourceIdentity {
-    const { historyMark = '', lettersWait, ...others } = recordsOf(offset?.identity ?? {});
+    const { historyMark = '', ...others } = recordsOf(offset?.identity ?? {});
     return withRecords(withoutRecords(seed.identity), {
-      lettersWait,
       ...(checkpointsOf(this.#config) && others),
       ...(this.#config.history && { historyMark }),
       ...(this.#isNewServer && { ahead: undefined }),
@@ -210,8 +197,10 @@ export class OffsetClaim {
   }
 
   #owners(offset: Offset | null): Records {
-    const ownerAddress = databaseOf(this.#config.source)?.address;
-    return { ...ownersOf(offset?.identity), ownerAddress, ownerServer: this.#ownerServer };
+    const { source, deadLetters, partition } = this.#config;
+    const lettersWait = deadLetters !== undefined && partition === undefined ? 'yes' : undefined;
+    const ownerAddress = databaseOf(source)?.address;
+    return { ...ownersOf(offset?.identity), lettersWait, ownerAddress, ownerServer: this.#ownerServer };
   }
 
   #database(): Records {

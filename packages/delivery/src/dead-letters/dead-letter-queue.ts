@@ -201,11 +201,6 @@ export class DeadLetterQueue {
       }
   }
 
-  /** Whether any key has events in the table that are still to be delivered, or is getting its first. */
-  get hasKeys(): boolean {
-    return this.#keys.size > 0;
-  }
-
   get canOverflow(): boolean {
     return this.#isolation.canOverflow;
   }

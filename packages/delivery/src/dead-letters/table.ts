@@ -46,8 +46,6 @@ export interface ClaimedTable {
   readonly crashes: CrashRecord;
   /** Set after a change of `outboxes` or of the offset. */
   readonly renumbered?: RenumberedDeadLetters;
-  /** Whether the saved offset says that keys have events in the table. */
-  readonly wereWaiting?: boolean | undefined;
 }
 
 /** The latest claim of each pipeline in this process. */

@@ -57,15 +57,6 @@ export interface CommitPrerequisite {
   close(): Promise<void>;
 }
 
-/** The record of whether keys have events in the dead-letter table. See `checkpoint/waiting-letters.ts`. */
-export interface LettersRecord {
-  readonly needsCommit: boolean;
-  /** Call it after the offset's positions were read: an event that they cover is then either handled, or counted here. */
-  beforeCommit(watermark: Position): Promise<Records>;
-  /** The offset store has acknowledged that offset. */
-  committed(): Promise<void>;
-}
-
 /**
  * Saves the offset every `commitInterval` while it moves, one commit at a time. An unreachable store is retried at the same
  * interval, and the unsaved events count against the window meanwhile.
@@ -86,7 +77,6 @@ export class Committer {
   readonly #checkpoint: () => ProgressReading;
   readonly #saved: (watermark: Position) => void;
   readonly #prerequisite: CommitPrerequisite | null;
-  readonly #letters: LettersRecord | null;
   readonly #hurryAt: number;
   readonly #offsetStore: OutageLog;
   readonly #sqlStore: OutageLog;
@@ -113,9 +103,7 @@ export class Committer {
     checkpoint: () => ProgressReading,
     saved: (watermark: Position) => void,
     prerequisite: CommitPrerequisite | null = null,
-    letters: LettersRecord | null = null,
   ) {
-    this.#letters = letters;
     this.#prerequisite = prerequisite;
     this.#context = context;
     this.#checkpoint = checkpoint;
@@ -216,7 +204,7 @@ export class Committer {
     while (this.#pending !== null) await this.#pending;
     const { watermark, settled } = this.#context.executor.progress;
     const hasMoved = watermark !== this.watermark || settled !== this.savedSettled;
-    const isNeeded = this.#prerequisite?.needsCommit === true || this.#letters?.needsCommit === true;
+    const isNeeded = this.#prerequisite?.needsCommit === true;
     if (this.#hasGivenUp || (!hasMoved && !this.#mustRewrite && !isNeeded)) return;
     const mayWait =
       kind === 'routine' && this.savedSettled >= this.#awaited && this.#prerequisite?.mayWait?.() === true;
@@ -323,18 +311,15 @@ export class Committer {
     const { stream } = this.#context;
     if (this.#hasGivenUp) return 'stale';
     this.#sent = { watermark, completed };
-    const letters = this.#letters && (await this.#letters.beforeCommit(watermark));
     const result = await this.#store({
-      identity: ownerIdentity(stream, { ...records, ...letters, ownerServer: this.ownerServer }),
+      identity: ownerIdentity(stream, { ...records, ownerServer: this.ownerServer }),
       watermark,
       completed,
       epoch: stream.offset.epoch,
       revision: this.#revision,
       savedAt: new Date().toISOString(),
     });
-    if (result !== 'saved' && result !== 'restored') return result;
-    this.#prerequisite?.saved?.(records);
-    if (this.#letters !== null) await this.#letters.committed();
+    if (result === 'saved' || result === 'restored') this.#prerequisite?.saved?.(records);
     return result;
   }
 

@@ -11,7 +11,6 @@ import { firstCheckpoint } from '../checkpoint/first-checkpoint.js';
 import { versionOf, type ControlMemory } from '../checkpoint/control-memory.js';
 import { deadLetterPages, moveEarlierDeadLetters } from '../checkpoint/earlier-dead-letters.js';
 import type { ClaimedProgress } from '../checkpoint/progress.js';
-import { lettersWait } from '../checkpoint/waiting-letters.js';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
 import { RenumberedDeadLetters } from '../dead-letters/renumbered.js';
@@ -77,7 +76,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   };
   return {
     stream,
-    claimed: claimed && { ...claimed, wereWaiting: await lettersWait(config, progress.saved) },
+    claimed,
     recording,
     controls,
     checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, records)),
@@ -88,6 +87,15 @@ async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | n
   const { config, stream, progress, signal, log } = request;
   const claimed = unlessFenced(await claimTable(config, stream.offset));
   if (claimed === null) return null;
+  // A partition's offset has no room for the record `lettersWait`, so this bookmark stands for it. No command lists it.
+  if (config.partition !== undefined)
+    await config.offsets.bookmarks.create(storedAs(config), {
+      name: 'dead-letters',
+      position: stream.offset.watermark,
+      identity: {},
+      committedAt: null,
+      createdAt: new Date().toISOString(),
+    });
   const change = {
     pipeline: claimed.fence.pipeline,
     relation: await relationOfDeadLetters(request, claimed),

@@ -8,7 +8,6 @@ import {
 } from '@strandline/core';
 import { Checkpointer } from '../checkpoint/checkpointer.js';
 import type { FirstCheckpoint } from '../checkpoint/first-checkpoint.js';
-import { WaitingLetters } from '../checkpoint/waiting-letters.js';
 import { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { ClaimedTable } from '../dead-letters/table.js';
 import { Committer } from '../engine/committer.js';
@@ -103,16 +102,7 @@ export class Session implements SessionView {
       ? new Checkpointer(context, checkpoint, recorder, obeyed, claimed?.renumbered)
       : null;
     const prerequisite = this.#checkpointer ?? recorder;
-    const letters =
-      claimed &&
-      new WaitingLetters(context.config, claimed.wereWaiting, () => this.deadLetters?.hasKeys === true);
-    this.committer = new Committer(
-      context,
-      () => this.admission.checkpoint(),
-      this.#confirm,
-      prerequisite,
-      letters,
-    );
+    this.committer = new Committer(context, () => this.admission.checkpoint(), this.#confirm, prerequisite);
     this.halted = new HaltedKeys(context);
     const { committer, halted, stream } = this;
     const earlier = new AlreadySettled(stream.offset, (a, b) => stream.compare(a, b));

@@ -29,8 +29,11 @@ export interface Records {
   readonly isRenumbered?: boolean | undefined;
   /** The database in the URL that the pipeline belongs to. See `checkpoint/url-database.ts`. */
   readonly urlDatabase?: string | undefined;
-  /** Whether any key has events in the dead-letter table. See `checkpoint/waiting-letters.ts`. */
-  readonly lettersWait?: boolean | undefined;
+  /**
+   * `yes` from every owner that has a SQL store. A process of 0.7.0 without one then refuses to start. It would pass the parked events
+   * of a key, which count as settled, and ignore the pause and holds.
+   */
+  readonly lettersWait?: string | undefined;
   /** The address of the last owner's SQL source. See `SourceDatabase.address`. Releases before 0.7.0 record none. */
   readonly ownerAddress?: string | undefined;
   /** The running server behind that address. It can be absent until the owner's first commits. */
@@ -97,7 +100,6 @@ export function asCommitted(offset: Offset): Offset {
 
 export function recordsOf(identity: SourceIdentity): Records {
   const { checkpoint, ahead, controls, history, urlDatabase, [RENUMBERED_FIELD]: renumbered } = identity;
-  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer } = identity;
   const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
   return {
     checkpoint,
@@ -106,11 +108,7 @@ export function recordsOf(identity: SourceIdentity): Records {
     historyMark: history,
     isRenumbered: renumbered === undefined ? undefined : renumbered === 'yes',
     urlDatabase,
-    lettersWait: lettersWait === undefined ? undefined : lettersWait === 'yes',
-    ownerAddress,
-    ownerServer,
-    fencedAddress,
-    fencedServer,
+    ...ownersOf(identity),
   };
 }
 
@@ -132,7 +130,7 @@ export function fieldsOf({
     ...(ownerServer !== undefined && { ownerServer }),
     ...(fencedAddress !== undefined && { fencedAddress }),
     ...(fencedServer !== undefined && { fencedServer }),
-    ...(lettersWait !== undefined && { lettersWait: lettersWait ? 'yes' : 'no' }),
+    ...(lettersWait !== undefined && { lettersWait }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
     ...(isRenumbered !== undefined && { [RENUMBERED_FIELD]: isRenumbered ? 'yes' : 'no' }),
@@ -142,16 +140,16 @@ export function fieldsOf({
   };
 }
 
-/** The records of where the owners are, which outlast every change of the positions. */
+/** The records about the owners, which outlast every change of the positions. */
 export function ownersOf(identity: SourceIdentity = {}): Records {
-  const { ownerAddress, ownerServer, fencedAddress, fencedServer } = identity;
-  return { ownerAddress, ownerServer, fencedAddress, fencedServer };
+  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer } = identity;
+  return { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer };
 }
 
-/** The identity that an owner saves: the log's present one with these records, and the database and addresses that its claim has recorded. */
+/** The identity that an owner saves: the log's present one with these records, and the others that its claim has recorded. */
 export function ownerIdentity(stream: SourceStream, records: Records): SourceIdentity {
-  const { urlDatabase, ownerAddress, fencedAddress, fencedServer } = stream.offset.identity;
-  const claimed = { urlDatabase, ownerAddress, fencedAddress, fencedServer };
+  const { urlDatabase, lettersWait, ownerAddress, fencedAddress, fencedServer } = stream.offset.identity;
+  const claimed = { urlDatabase, lettersWait, ownerAddress, fencedAddress, fencedServer };
   return { ...stream.identity, ...fieldsOf({ ...records, ...claimed }) };
 }
 
@@ -182,9 +180,8 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
  */
 export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
   const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
-  const { lettersWait } = recordsOf(saved?.identity ?? identity);
   const kept = checkpoint === undefined ? urlDatabase : undefined;
-  const records = { controls, lettersWait, ...ownersOf(saved?.identity), urlDatabase: database ?? kept };
+  const records = { controls, ...ownersOf(saved?.identity), urlDatabase: database ?? kept };
   return withRecords(unbound(identity), records);
 }
 
