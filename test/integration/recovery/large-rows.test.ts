@@ -132,7 +132,7 @@ test.each([
     await init(app, '--start', 'snapshot');
     app.edit('payloads: false', `payloads: ${String(payloads)}`);
     await fill(app);
-    await run(app);
+    await run(app, async () => app.handled().length >= IDS.length && !(await app.isInSnapshot()));
     expectHandled(app);
     if (!payloads) {
       await ends(start(app, 'replay --from earliest --yes'));

@@ -270,6 +270,13 @@ export class VerifyProject implements AsyncDisposable {
     return { ...report, code, ids: report.missingRows.map(({ id }) => id) };
   }
 
+  async isInSnapshot(): Promise<boolean> {
+    const offsets = fileOffsets({ directory: this.folder.file('offsets') });
+    const offset = await offsets.load(await storedName(offsets, this.name));
+    await offsets.close();
+    return offset?.watermark.startsWith('snapshot') ?? true;
+  }
+
   /** Saves a changed offset as its last owner would. */
   async editOffset(change: (offset: Offset) => Offset, pipeline = this.name): Promise<void> {
     const offsets = fileOffsets({ directory: this.folder.file('offsets') });

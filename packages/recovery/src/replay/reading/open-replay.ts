@@ -94,9 +94,9 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const state = await config.source.inspect(opening);
   const recorded = await RecordedLog.of(config, opening, state);
   if (recorded === null) {
+    if (asked.from === 'earliest' || 'time' in asked.from) await refuseDuringSnapshot(config);
     if (request.fromTable) throw noTable();
     await checkTarget(asked.to, state, config, opening);
-    if (asked.from === 'earliest' || 'time' in asked.from) await refuseDuringSnapshot(config);
   }
   const end = await endOf(asked, state, recorded);
   const from = startOf(asked.from, state);
