@@ -32,20 +32,27 @@ const alone = [
 
 /** Unit suites that play thousands of keys or schedules, start many processes or run a compiler. `npm test` has no time for them. */
 const longUnits = [
-  'packages/cli/test/{tsconfig,yaml-messages}.test.ts',
+  'packages/admin/test/{live,requests}.test.ts',
+  'packages/cli/test/{tsconfig,yaml,yaml-messages}.test.ts',
   'packages/stores/test/local/file-offsets.test.ts',
-  'packages/core/test/{executor,parking}-model.test.ts',
+  'packages/core/test/{executor-model,failure-history,parking-model}.test.ts',
   'packages/delivery/test/batches/failures.test.ts',
+  'packages/delivery/test/commands/controls.test.ts',
   'packages/delivery/test/telemetry/log-grouping.test.ts',
   'packages/kafka/test/relay/{outage,record-batch}.test.ts',
+  'packages/kafka/test/source/consumer-member.test.ts',
   'packages/mysql/test/position-order.test.ts',
   'packages/source-kit/test/documents.test.ts',
   'packages/strandline/test/replay-warnings.test.ts',
-  'test/architecture/surface.test.ts',
+  'test/architecture/{arrows,loading,surface}.test.ts',
+  'test/docs/{examples,links,reference}.test.ts',
+  'test/upgrade/whose-offset.test.ts',
   'test/kit/test/judge-properties.test.ts',
-  'packages/delivery/test/dead-letters/{active-keys,crashes,failing-keys,isolation,release}.test.ts',
-  'packages/delivery/test/engine/{groups,hanging-groups,outages,rate-limits}.test.ts',
-  'packages/pipeline/test/origins/origins.test.ts',
+  'packages/delivery/test/dead-letters/{active-keys,crashes,failing-keys,isolation,release,waiting-keys}.test.ts',
+  'packages/delivery/test/engine/{groups,hanging-groups,outages,presumed-limits,rate-limits}.test.ts',
+  'packages/pipeline/test/{environments,origins/origins,partitions/ownership}.test.ts',
+  'packages/pipeline/test/replay/{live-handler,rebuild}.test.ts',
+  'packages/recovery/test/prune/round.test.ts',
 ];
 
 /** One test of each of the first seven promises in docs/reference/promises.md. */
@@ -62,7 +69,7 @@ const promises = [
 ].map((name) => `test/integration/promises/${name}.test.ts`);
 
 const longSimulations =
-  'test/simulation/test/{bursts,environments,exemptions,moves,mutants,projections,recovery,waits}.test.ts';
+  'test/simulation/test/{bursts,environments,exemptions,former-controls,groups,moves,mutants,overflow,projections,recovery,waits}.test.ts';
 
 /** Transforming the sources takes ten seconds, which each project of each run would spend again. The key is a file's content. */
 const experimental = { fsModuleCache: true, fsModuleCachePath: file('.cache/modules') };

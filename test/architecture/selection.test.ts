@@ -40,6 +40,8 @@ const NAMES = [
   'mysql: a process is killed',
   'a process is killed under load: mysql, with offsets in a file',
   'postgres: a transaction of 5000 rows',
+  'postgres: also when the process is killed',
+  'under load, while Redis hangs',
   'mysql: a process is killed among wide rows',
   'mariadb: a plain test',
   'postgres: however many gaps',

@@ -12,8 +12,14 @@
 export const QUICK = {
   unitProjects: ['unit', 'alone'],
   serverProjects: ['simulation', 'promises'],
-  /** Names of tests that `test:ci` runs instead. They are slow, and without them some promises would have no test on MySQL. */
-  leftToCi: ['(?:^| )mysql: .*(?:200,000 rows|killed|however long)', 'killed .*: mysql,', '5000 rows'],
+  /** Names of tests that `test:ci` runs instead, because they are slow. Each promise keeps at least one test. */
+  leftToCi: [
+    '(?:^| )mysql: .*(?:killed|died|however long|under load|at random)',
+    'killed .*, with offsets in',
+    'also when the process is killed',
+    '(?:5000|200,000) rows',
+    'while Redis hangs',
+  ],
   /** Names of tests that the part `variants` runs instead: the third database, and slow variants of a test that stays. */
   deferred: [
     'mariadb',
@@ -43,7 +49,10 @@ export const CI = {
     'integration/packaging/released-*',
     'integration/upgrades/*',
     'integration/packaging/package-install',
-    // The simulations of recovery, rebuilds, bursts, waits and environments, and the schedule that needs each exemption
+    // The simulations of single features, and the schedule that needs each exemption
+    'simulation/test/former-controls',
+    'simulation/test/groups',
+    'simulation/test/overflow',
     'simulation/test/recovery',
     'simulation/test/projections',
     'simulation/test/bursts',
@@ -51,20 +60,26 @@ export const CI = {
     'simulation/test/environments',
     'simulation/test/exemptions',
     // The long unit suites, except that of outages
+    'packages/admin/*',
     'packages/cli/*',
     'packages/core/*',
     'packages/kafka/*',
     'packages/mysql/*',
+    'packages/pipeline/*',
+    'packages/recovery/*',
     'packages/source-kit/*',
     'packages/stores/*',
     'packages/delivery/test/batches/*',
+    'packages/delivery/test/commands/*',
     'packages/delivery/test/dead-letters/*',
     'packages/delivery/test/engine/groups',
     'packages/delivery/test/engine/hanging-groups',
+    'packages/delivery/test/engine/presumed-limits',
     'packages/delivery/test/engine/rate-limits',
     'packages/delivery/test/telemetry/*',
-    'packages/pipeline/test/origins/*',
-    'architecture/surface',
+    'test/architecture/*',
+    'test/docs/*',
+    'test/upgrade/*',
     'kit/test/judge-properties',
   ],
   /**
