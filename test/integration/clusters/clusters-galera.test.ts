@@ -140,6 +140,9 @@ describe('on three Galera nodes that share GTIDs and a server id', { timeout: 30
       await using app = await InitProject.create(nodes.a);
       await app.deliver(1);
       await app.changeOffset({ identity: { ...(await savedOffset(app)).identity, galeraGtids: 'own' } });
+      // If no row were missing, the table would vouch for the move.
+      await app.insert(2);
+      await applied(nodes.b);
       app.server = nodes.b;
       await app.start();
       await app.failure('MYSQL_NODE_CHANGED');

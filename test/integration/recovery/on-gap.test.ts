@@ -357,6 +357,7 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
 
     // As a user's own store, which need not support a history.
     app.edit(/deadLetters: (.*),\n/, 'deadLetters: Object.assign($1, { history: undefined }),\n');
+    app.edit(/^ {2}history: .*\n/m, '');
     expect(await refusal(app)).toMatch(/refused\. .*keeps no history/);
     expect(app.handled()).toEqual(['1']);
   });
