@@ -211,6 +211,9 @@ export class OffsetNames {
       if (evidence && (scope !== PLAIN || !isFromElsewhere(evidence))) found.push({ scope, evidence });
     }
     const best = recognized(found)?.scope ?? null;
+    // A user's own store cannot record the plain name, so after a failover nothing would show that it was this pipeline's.
+    if (best === null && !this.#stores.record.isAtomic && saved.has(PLAIN) && saved.get(derived) === null)
+      return PLAIN;
     if (best === null && isOwn && plain === null) return (await this.#hasLostPlain()) ? PLAIN : null;
     if (best !== null || isOwn || plain === null) return best;
     // The plain name is another database's, and it may be the one that this pipeline's scope would give.
