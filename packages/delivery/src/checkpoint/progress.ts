@@ -22,7 +22,7 @@ import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import { isLogPosition } from '../support/position.js';
-import { asCommitted, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
+import { asCommitted, checkpointId, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
 import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
 import { readFormer, type FormerProgress } from './moved-progress.js';
@@ -217,8 +217,9 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     const isOld =
       checkpoint !== null && saved.revision > 0 && parseCheckpointId(checkpoint.id).epoch > saved.epoch;
     if (!isOld) return { ...found, behind: null };
-    const { identity, watermark, completed } = atCheckpoint(checkpoint, saved.epoch);
-    return { ...found, offset: { ...saved, identity, watermark, completed }, behind: 'offset store' };
+    // A claim raises the epoch. It stores this older id, so that the offset still shows its age afterwards.
+    const identity = withRecords(saved.identity, { checkpoint: checkpointId(saved.epoch, saved.revision) });
+    return progressOf({ ...saved, identity }, owner);
   }
   // Only an owner names a checkpoint, even if a claim has had to create the offset again.
   const offset = asCommitted(saved);

@@ -32,3 +32,16 @@ test.each([{}, { history: {} }])('a first start may claim again with another ide
   await claim.claim({ ...seedOf('a'), identity: { database: 'a', snapshot: '1' } });
   expect((await offsets.load('orders'))?.identity).toMatchObject({ snapshot: '1' });
 });
+
+test('every claim after the restore of an offset from before the SQL store resumes at the checkpoint', async () => {
+  const offsets = memoryOffsets();
+  const seed = { identity: {}, watermark: '10' };
+  await offsets.commit('orders', { ...(await offsets.claim('orders', seed)), revision: 4 });
+  const checkpoint = { id: '5.2', follows: '5.1', identity: {}, watermark: '100' };
+  const deadLetters = { checkpoints: { load: () => Promise.resolve({ epoch: 5, checkpoint }) } };
+  const config = { name: 'orders', offsets, source: {}, deadLetters } as unknown as PipelineConfig;
+  for (const claim of [new OffsetClaim(config), new OffsetClaim(config)]) {
+    expect(await claim.load()).toMatchObject({ watermark: '100' });
+    expect(await claim.claim({ ...seed, watermark: '100' })).toMatchObject({ watermark: '100' });
+  }
+});
