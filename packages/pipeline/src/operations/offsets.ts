@@ -160,7 +160,7 @@ export class OffsetOperations implements OffsetClient {
   }
 
   async skip(position: Position, { deadLetter = false, review }: SkipOptions = {}): Promise<SkippedEvent> {
-    await mustNotRun(this.#context);
+    await this.#mustHaveStopped();
     await this.#context.identity.check();
     const plan = await planSkip(this.#context, this.#config, position, deadLetter);
     await review?.(plan.event);
@@ -207,8 +207,18 @@ export class OffsetOperations implements OffsetClient {
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
     await this.#context.identity.checkEnvironment(force ? 'take over' : 'start');
-    await mustNotRun(this.#context);
+    await this.#mustHaveStopped();
     await this.#context.identity.checkReplacement(force);
+  }
+
+  /** A process of 0.7.0 without a SQL store reports elsewhere. Its offset lacks `lettersWait`, and only its lock shows that it runs. */
+  async #mustHaveStopped(): Promise<void> {
+    await mustNotRun(this.#context);
+    // A corrupt offset can be reset.
+    const saved = await this.#load().catch(() => null);
+    if (saved === null || recordsOf(saved.identity).lettersWait !== undefined) return;
+    if ((await this.#tryInspect()).state?.isOwned === true)
+      throw running(this.#context.name, 'is owned by a process that does not report to this SQL store');
   }
 
   async #restore(

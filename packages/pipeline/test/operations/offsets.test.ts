@@ -258,6 +258,17 @@ describe.each(CHANGES)('%s', (_, change) => {
     },
   );
 
+  it('is refused while a process that has no SQL store holds the lock', async () => {
+    const { pipeline, store, source } = harness();
+    const state = await source.inspect();
+    source.inspect = () => Promise.resolve({ ...state, isOwned: true });
+    await expect(change(pipeline.offset)).rejects.toMatchObject({ code: 'PIPELINE_RUNNING' });
+    // The lock of a crashed owner that had one can outlast its report.
+    store.saved = offsetAt(50, { identity: { ...IDENTITY, lettersWait: 'yes' } });
+    await change(pipeline.offset);
+    expect(store.saved.watermark).not.toBe('p50');
+  });
+
   it('ignores processes that have failed', async () => {
     const { pipeline, store } = harness();
     store.instances.reports.push(instance('failed'));
