@@ -182,10 +182,7 @@ export class LivePipeline {
   }
 
   status(): PipelineStatus {
-    const offsetsReached = this.#config.sqlControls
-      ? this.#offsetsWatch.isReached
-      : this.#reporter.reachesStore;
-    return { ...this.#runner.status(), offsetsReached };
+    return { ...this.#runner.status(), offsetsReached: this.#offsetsWatch.isReached };
   }
 
   details(): InstanceDetails {

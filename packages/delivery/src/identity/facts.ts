@@ -100,8 +100,8 @@ export interface Facts {
   readonly mayWatch: boolean;
   /** The SQL store has a refusal for this address. */
   readonly wasRefused: boolean;
-  /** The servers to which this process has seen its address lead, and whether it has seen the pipeline run there. */
-  readonly seenHere: { readonly servers: readonly string[]; readonly hasOwner: boolean };
+  /** The servers to which this process has seen its address lead. */
+  readonly seenHere: readonly string[];
   /** Whether a process has the source's lock on this server, and whether the offset is for an unrelated log. */
   readonly log: { readonly isOwned: boolean; readonly isUnrelated: boolean };
   /** Who saved the offset of the database whose checkpoint this one has. Null once this one has an offset of its own. */

@@ -23,7 +23,6 @@ export class OwnerFacts {
   readonly #request: Omit<LogReaderRequest, 'from'>;
   readonly #address: string | undefined;
   readonly #servers = new Set<string>();
-  #hasOwner = false;
   /** The offset that was last watched in vain. */
   #idle = '';
 
@@ -47,10 +46,7 @@ export class OwnerFacts {
       last = saved ?? (await offsets.replaced(name))?.offset ?? null;
       if (last === null) return lift().then(() => null);
       const { ownerAddress, ownerServer, fencedAddress, fencedServer } = recordsOf(last.identity);
-      if (ownerAddress === this.#address) {
-        this.#hasOwner = true;
-        if (ownerServer !== undefined) this.#servers.add(ownerServer);
-      }
+      if (ownerAddress === this.#address && ownerServer !== undefined) this.#servers.add(ownerServer);
       return {
         ...ownerOf(last),
         fencedAddress,
@@ -71,11 +67,10 @@ export class OwnerFacts {
       lastOwner: () => lastOwner().catch(unavailable),
       runningServer: () => runningServer().catch(unavailable),
       wasRefused: () => this.#refusal('offset').exists(),
-      seenHere: () => ({ servers: [...this.#servers], hasOwner: this.#hasOwner }),
+      seenHere: () => [...this.#servers],
       log: async () => {
         const state = await source.inspect(this.#request).catch(unavailable);
         if (state instanceof Error) return { isOwned: false, isUnrelated: false };
-        this.#hasOwner ||= state.isOwned === true;
         return {
           isOwned: state.isOwned === true,
           isUnrelated: isOtherLog(state.identity, last?.identity ?? {}),

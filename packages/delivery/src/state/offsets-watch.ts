@@ -24,13 +24,12 @@ export class OffsetsWatch {
   /** Called about once a second. Never rejects. */
   async sample(isOwner: boolean): Promise<void> {
     const { name, offsets, sqlControls } = this.#config;
-    // Without a SQL store, the status reports are the check.
-    if (this.#isChecking || sqlControls === undefined) return;
+    if (this.#isChecking) return;
     this.#isChecking = true;
     try {
       await offsets.bookmarks.get(name, 'any');
       this.#failures = 0;
-      if (isOwner) await sqlControls.moveAgain();
+      if (isOwner) await sqlControls?.moveAgain();
     } catch (error) {
       // The SQL store and the source have problems of their own.
       if (error instanceof StrandlineError && !String(error.code).startsWith('OFFSETS_')) return;

@@ -43,7 +43,6 @@ export class InstanceReporter {
   #arrived = false;
   /** Consecutive reports that have failed, or fell due while one was waiting, as for a lock. */
   #failures = 0;
-  #hasFailed = false;
 
   constructor(options: InstanceReporterOptions) {
     this.#options = options;
@@ -61,11 +60,6 @@ export class InstanceReporter {
   /** Whether several reports in a row have failed or are overdue. */
   get isFailing(): boolean {
     return this.#failures >= WARN_AFTER;
-  }
-
-  /** Whether the last report that has ended reached the store. */
-  get reachesStore(): boolean {
-    return !this.#hasFailed;
   }
 
   /** Resolves when the report in progress has arrived or failed. */
@@ -130,9 +124,9 @@ export class InstanceReporter {
     try {
       await register.report(pipeline, this.#current(), ttl);
       if (this.isFailing) log.info({}, 'The SQL store accepts writes again.');
-      [this.#arrived, this.#hasFailed, this.#failures] = [true, false, 0];
+      [this.#arrived, this.#failures] = [true, 0];
     } catch (error) {
-      [this.#arrived, this.#hasFailed] = [false, true];
+      this.#arrived = false;
       this.#missed(error);
     }
   }

@@ -34,7 +34,7 @@ export const OWN: Facts = {
   nextOwner: null,
   mayWatch: false,
   wasRefused: false,
-  seenHere: { servers: [], hasOwner: false },
+  seenHere: [],
   log: { isOwned: false, isUnrelated: false },
   formerOwner: null,
   isFormerBeingSaved: false,

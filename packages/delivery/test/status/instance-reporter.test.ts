@@ -77,12 +77,11 @@ describe('the instance reporter', () => {
     const { register, reporter, logs } = make();
     register.answer = () => Promise.reject(unreachable);
     reporter.start();
-    expect(reporter.reachesStore).toBe(true);
     await vi.advanceTimersByTimeAsync(2_000);
-    expect(reporter.reachesStore).toBe(false);
+    expect(reporter.isFailing).toBe(true);
     register.answer = () => Promise.resolve();
     await vi.advanceTimersByTimeAsync(1_000);
-    expect(reporter.reachesStore).toBe(true);
+    expect(reporter.isFailing).toBe(false);
     expect(register.reports).toHaveLength(4);
     expect(logs.lines.filter(({ level }) => level !== 'debug')).toMatchObject([
       { level: 'warn', fields: { code: 'SQL_STORE_UNWRITABLE' } },

@@ -96,20 +96,18 @@ export async function chooseSlot(
   const [{ database }, slots] = [await readServer(sql), await readSlots(sql)];
   const isHere = (name: string): boolean | undefined =>
     slots.find((slot) => slot.name === name)?.isInThisDatabase;
-  const [usual, spare] = await slotsOfDatabase(sql, pipeline);
+  const { oid } = await selectRow<{ oid: string }>(
+    sql,
+    'select oid::text from pg_database where datname = current_database()',
+  );
+  const [usual, spare] = [
+    slotInDatabase(pipeline, database),
+    slotInDatabase(pipeline, `${database}__${oid}`),
+  ];
   const fresh = isHere(usual) === false ? spare : usual;
   const [found, other] = [usual, spare, serverNameOf(pipeline)].filter((name) => isHere(name) === true);
   if (found !== undefined && other === undefined) return found;
   const saved = await savedIdentity();
   const recorded = saved?.['slot'];
   return recorded !== undefined && (isHere(recorded) ?? saved?.['database'] === database) ? recorded : fresh;
-}
-
-/** The names that `chooseSlot` gives new slots. */
-async function slotsOfDatabase(sql: pg.Client, pipeline: string): Promise<readonly [string, string]> {
-  const { name, oid } = await selectRow<{ name: string; oid: string }>(
-    sql,
-    'select datname as name, oid::text from pg_database where datname = current_database()',
-  );
-  return [slotInDatabase(pipeline, name), slotInDatabase(pipeline, `${name}__${oid}`)];
 }

@@ -2,7 +2,7 @@ import type { HeldKey } from '@strandline/core';
 import { hashedKey, type HistoryConfig, type Session } from '@strandline/delivery';
 import { describe, expect, test } from 'vitest';
 import { nextGroupSize } from '../../src/key-replay/group-size.js';
-import { busyDigest, groupName, holdReportOf, receiptsFor } from '../../src/replay/holds/hold-receipts.js';
+import { busyDigest, holdReportOf, receiptsFor } from '../../src/replay/holds/hold-receipts.js';
 
 test.each([
   { story: 'is small at first', size: 0, handling: 0, holding: 0, next: 32 },
@@ -18,8 +18,7 @@ test.each([
 
 describe('the receipts of a group', () => {
   const keys = Array.from({ length: 4_000 }, (_, index) => `k${String(index)}`);
-  const holds = (attempt?: string, some = keys): HeldKey[] => {
-    const group = attempt && groupName(attempt);
+  const holds = (group?: string, some = keys): HeldKey[] => {
     const note = JSON.stringify({ from: 'earliest', to: 'now', automatic: true, group });
     return some.map((key) => ({ key: `replay:mine:${key}`, by: 'replay process a', at: 'noon', note }));
   };
@@ -36,7 +35,7 @@ describe('the receipts of a group', () => {
     const [held, running] = [holds('a'), keys.slice(0, 500)];
     const busy = held.slice(0, 500).map((entry, index) => busyDigest(entry, running[index] ?? ''));
     const report = reportOf(held, [...running, 'not held']);
-    expect(receiptsFor(held, report)).toEqual({ own: [{ hold: groupName('a'), busy }], isComplete: true });
+    expect(receiptsFor(held, report)).toEqual({ own: [{ hold: 'a', busy }], isComplete: true });
     expect(report?.replayHolds).toHaveLength(1);
   });
 

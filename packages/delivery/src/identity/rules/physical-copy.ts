@@ -79,11 +79,9 @@ export function copiedVolume(_intent: Intent, facts: Facts): Objection | null {
 }
 
 /** Whether an owner with another address, or none, has read the server behind this one. */
-function isHere(intent: Intent, facts: Facts, { address, server }: Owner): boolean {
+function isHere(intent: Intent, facts: Facts, { server }: Owner): boolean {
   // After a restart or a failover, an owner names the former server until it has reconnected.
-  if (server !== undefined) return facts.seenHere.servers.includes(server);
-  // The offset is from before 0.7.0, and its owner has reported to this server's store.
-  if (address === undefined && facts.seenHere.hasOwner) return true;
+  if (server !== undefined) return facts.seenHere.includes(server);
   // At a claim the lock is this process's own.
   return intent !== 'claim' && facts.log.isOwned;
 }

@@ -1,7 +1,6 @@
 import {
   pasteable,
   readPart,
-  type Logger,
   type PipelineResource,
   type RegisteredPipeline,
   type SourceResources,
@@ -9,7 +8,6 @@ import {
 import {
   checkpointsOf,
   configFacts,
-  enforce,
   isOfReplay,
   judge,
   type OperationsContext,
@@ -107,7 +105,7 @@ export async function planRemoval(
   // removed before the offsets, so the full names are resolved now.
   const pinned = (some: readonly string[]): Promise<string[]> =>
     Promise.all(some.map(async (one) => (await environment?.pinnedName(one)) ?? one));
-  const kept = await whyKept(config, log);
+  const kept = await whyKept(config);
   for (const { name: replay, stored, shared } of replays) {
     const resource = await offsetResource(offsets, `replay ${replay}`, await pinned(stored));
     if (resource !== null) resources.push({ ...resource, shared: shared ?? kept });
@@ -119,13 +117,11 @@ export async function planRemoval(
 }
 
 /** The reason why the pipeline's offsets must be kept, with its remedy. Undefined if they may be erased. */
-async function whyKept(config: PipelineConfig, log: Logger): Promise<string | undefined> {
-  const objections = await judge('erase', {
+async function whyKept(config: PipelineConfig): Promise<string | undefined> {
+  const [refusal] = await judge('erase', {
     config: () => configFacts(config),
     savedElsewhere: () => config.environment?.savedElsewhere() ?? null,
   });
-  const refusal = objections.find(({ refuses }) => refuses);
-  if (refusal === undefined) enforce(objections, log);
   return refusal && `${refusal.problem} ${pasteable(refusal, config.name).remedy}`;
 }
 

@@ -14,8 +14,6 @@ import { noteOf } from './hold-store.js';
 
 /** Keeps an instance report small. With more handlers still running, the receipt for all keys waits until they are fewer. */
 const MAX_BUSY = 200;
-/** The prefix of a group's name. No digest begins with it, so the two kinds of receipt can be told apart. */
-const GROUP = 'g';
 
 const receiptSchema = z.object({ hold: z.string(), busy: z.array(z.string()) });
 const reportSchema = z.object({
@@ -76,11 +74,6 @@ export function receiptsFor(
   const found = new Set<Receipt | undefined>();
   for (const entry of entries) found.add(receipts.get(receiptOf(entry)));
   return { own: [...found].filter((receipt) => receipt !== undefined), isComplete: !found.has(undefined) };
-}
-
-/** The `group` of the entries that an attempt with this id places. */
-export function groupName(attempt: string): string {
-  return GROUP + attempt;
 }
 
 export function holdReportIn(details: unknown): HoldReport | undefined {

@@ -23,7 +23,6 @@ import {
   type InstanceReporter,
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
-import { groupName } from './hold-receipts.js';
 import { editHolds, heartbeatOf, heartbeats, noteOf, withNote, type ReplayHost } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import { isStrict } from '../request/mode.js';
@@ -92,7 +91,7 @@ export class LiveHold {
     this.#isResumable = filter.key === undefined || keys.includes(filter.key);
     const handler = handlerName === '' ? undefined : handlerName;
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
-    const several = request.keys && { several: true, group: groupName(id) };
+    const several = request.keys && { several: true, group: id };
     const strict = isStrict(request.mode) || undefined;
     const remote = request.isClearedRemotely === true || undefined;
     const note = JSON.stringify({
