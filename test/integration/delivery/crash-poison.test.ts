@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest';
 import { lettersIn } from '../shared/failing-shop.js';
 import { CommandFolder, CONFIG, type StrandlineCommand } from '../shared/strandline-command.js';
 
-/** More starts than it may take until the event is found. */
-const LIVES = 9;
+/** More starts than it may take: six, and three for each move of the offset, to the transaction and past its first row. */
+const LIVES = 13;
 /** So many processes one after the other, on a machine that may have two busy cores. */
 const PATIENCE = 120_000;
 

@@ -11,6 +11,7 @@ import {
   rowsOf,
   sourceKinds,
   TcpProxy,
+  testDatabase,
   TestLog,
   testOutbox,
   testRandom,
@@ -20,7 +21,14 @@ import {
   type DatabaseKind,
   type TestOutbox,
 } from '@strandline/test-kit';
-import { definePipeline, memoryOffsets, redisOffsets, type OffsetStore, type Source } from 'strandline';
+import {
+  deadLetters,
+  definePipeline,
+  memoryOffsets,
+  redisOffsets,
+  type OffsetStore,
+  type Source,
+} from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { FAST_RECONNECT, reconnects, startRun } from '../shared/liveness-run.js';
 
@@ -112,6 +120,7 @@ describe.each(databaseKinds)('the stream from %s', (kind) => {
 
   test('loses no event when the server is killed under load and restarted', async () => {
     await using outbox = await testOutbox(kind, server.url);
+    await using elsewhere = await testDatabase();
     const witness = await outbox.witness();
     const history = new MemoryHistory();
     const log = new TestLog();
@@ -119,6 +128,8 @@ describe.each(databaseKinds)('the stream from %s', (kind) => {
       name: 'alive',
       source: outbox.source(FAST_RECONNECT),
       offsets: memoryOffsets(),
+      // A restart of the SQL store repeats the events since its checkpoint, which would hide those that the stream repeats.
+      deadLetters: deadLetters({ postgres: { url: elsewhere.url } }),
       log,
       // Each epoch begins at the saved offset, as a new process does.
       handle: (event, { attempt }) =>

@@ -653,6 +653,9 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     ['after', [2]],
   ])('seeded from a backup taken %s the offset', async (_, unlogged) => {
     await using app = await movedToReplica();
+    // The store's last writes follow the offset.
+    await replica.catchUp();
+    await (await app.define()).offset.set('now');
     await app.insert(...unlogged);
     await replica.catchUp();
     await endDumps(replica);

@@ -1,7 +1,7 @@
 import { problemsOf } from '@strandline/pipeline';
 import { startMariadb, startMysql, startMysqlGroup, startReplica, withConnection } from '@strandline/servers';
-import { asReader, TcpProxy, waitUntil } from '@strandline/test-kit';
-import type { Pipeline } from 'strandline';
+import { asReader, TcpProxy, testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters, type Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
 import { outboxDatabase } from '../shared/mysql-database.js';
@@ -61,7 +61,8 @@ test.each([
     await using replica = await startReplica(primary, { origin: 'local', settings });
     await using db = await outboxDatabase('mariadb', primary.url);
     await using address = await TcpProxy.start(db.url);
-    await using follower = await Follower.start(address.url);
+    // Behind the same address, the SQL store could be refused first.
+    await using follower = await Follower.start(address.url, storeOn(db.url));
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     await replica.catchUp();
@@ -70,6 +71,13 @@ test.each([
     address.redirect(replica.url);
     address.cut();
     address.mend();
+    await new Promise((r) => setTimeout(r, 6000));
+    console.log(
+      'DBG',
+      problems(follower.pipeline),
+      JSON.stringify(follower.log.lines.slice(-4)),
+      follower.failure,
+    );
     await reports(follower, `REOPENING the pipeline failed to open (${code})`);
     await insert(db.pool, 'b');
     address.redirect(primary.url);
@@ -150,7 +158,10 @@ test.each([
     await using first = await start({ origin: 'local', exclusive: true, settings });
     await using second = await startReplica(first, { origin: 'local' });
     await using db = await outboxDatabase(kind, first.url);
-    await using follower = await Follower.start(db.url);
+    await using elsewhere = await testDatabase();
+    // A write of the SQL store after the promotion would keep this server from following the other.
+    const store = deadLetters({ postgres: { url: elsewhere.url } });
+    await using follower = await Follower.start(db.url, { deadLetters: store });
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     await second.catchUp();

@@ -124,6 +124,7 @@ export class Paths implements AsyncDisposable {
       log: this.log,
       handle: (event: OutboxEvent) => void events.push(event),
       onUndeliverable: 'stop',
+      onPartialReplay: 'warn',
       onReplayStart: () => undefined,
     });
     pipeline.finished.catch(() => undefined);
