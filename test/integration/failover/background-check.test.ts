@@ -4,7 +4,7 @@ import { waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { IdJoin } from '../../../packages/recovery/src/support/id-join.js';
 import { HorizonAdvance } from '../../../packages/recovery/src/verify/advance-horizon.js';
-import { connect, Deployment } from '../shared/postgres-deployment.js';
+import { connect, Deployment, run } from '../shared/postgres-deployment.js';
 import { Host, Site } from './horizon-site.js';
 
 /** Enough for several steps of a scan. */
@@ -12,7 +12,11 @@ const ROWS = 30_000;
 const LOAD = `insert into outbox select n, 'k' || n % 100, 'p' || n from generate_series(100001, ${String(100_000 + ROWS)}) n`;
 
 const host = new Host();
-beforeAll(() => host.start());
+beforeAll(async () => {
+  await host.start();
+  // Its lock after a load would fail the migrations, which do not wait.
+  await run(host.server.url, 'alter system set autovacuum = off', 'select pg_reload_conf()');
+});
 afterAll(() => host[Symbol.asyncDispose]());
 
 /** Runs `migrate` once, while the next scan waits for its first page to be taken. Resolves with its result or its error. */

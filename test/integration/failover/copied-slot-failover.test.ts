@@ -214,6 +214,8 @@ test.each([
 test('the check needs no free slot', async () => {
   await using site = await Site.start('16');
   const { app } = site;
+  // With a history, a start on a new server also compares its log with the table, through a slot.
+  app.hasHistory = false;
   await site.promote(await site.leaveUnread());
   await app.sql("select pg_create_physical_replication_slot('other' || n) from generate_series(1, 9) n");
   await app.start();

@@ -65,6 +65,8 @@ describe.each(bothKinds)('the reader of a replica of %s', (kind) => {
     expect([app.log.has(ON_REPLICA), await hasOwnWrites(app, replica)]).toEqual([false, false]);
 
     await replica.catchUp();
+    // In strict mode, the store's writes would stop the replication.
+    if (kind === 'mariadb') await app.sqlOn(replica, 'set global gtid_strict_mode = OFF');
     [app.server, app.port] = [primary, replica.port];
     await app.deliver(2);
     expect(app.log.fieldsOf(ON_REPLICA)).toMatchObject({

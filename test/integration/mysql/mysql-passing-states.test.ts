@@ -1,11 +1,11 @@
 import { problemsOf } from '@strandline/pipeline';
 import { startMariadb, startMysql, startMysqlGroup, startReplica, withConnection } from '@strandline/servers';
 import { asReader, TcpProxy, testDatabase, waitUntil } from '@strandline/test-kit';
-import { deadLetters, type Pipeline } from 'strandline';
+import type { Pipeline } from 'strandline';
 import { expect, test } from 'vitest';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
 import { outboxDatabase } from '../shared/mysql-database.js';
-import { Follower, insert, refusal, storeOn } from '../shared/mysql-follower.js';
+import { Follower, insert, refusal, storeIn, storeOn } from '../shared/mysql-follower.js';
 
 const problems = (pipeline: Pipeline): string =>
   problemsOf({ ...pipeline.status(), details: pipeline.details() })
@@ -160,8 +160,7 @@ test.each([
     await using db = await outboxDatabase(kind, first.url);
     await using elsewhere = await testDatabase();
     // A write of the SQL store after the promotion would keep this server from following the other.
-    const store = deadLetters({ postgres: { url: elsewhere.url } });
-    await using follower = await Follower.start(db.url, { deadLetters: store });
+    await using follower = await Follower.start(db.url, storeIn(elsewhere));
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     await second.catchUp();

@@ -22,6 +22,7 @@ import {
   insertMany,
   numbered,
   refusal,
+  storeOn,
   type FollowOptions,
 } from '../shared/mysql-follower.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
@@ -198,9 +199,9 @@ test('an offset in files of another server is of no use', async () => {
   const one = await own.fresh('mysql', WITHOUT_GTIDS);
   await using other = await startMysql({ exclusive: true, settings: WITHOUT_GTIDS });
   await using db = await outboxDatabase('mysql', one.url);
-  const { storage } = await ranBefore(db);
+  const { storage } = await ranBefore(db, storeOn(db.url));
   await createSame(other, db);
-  const error = await failureOf(urlOn(other, db), { storage });
+  const error = await failureOf(urlOn(other, db), { storage, ...storeOn(db.url) });
   expect(error).toMatchObject({ code: 'MYSQL_OFFSET_FOREIGN' });
 });
 

@@ -1,11 +1,11 @@
 import type { MysqlServer } from '@strandline/servers';
-import { readerOf, type MysqlServerKind, type TestMysqlDatabase } from '@strandline/test-kit';
+import { readerOf, testDatabase, type MysqlServerKind, type TestMysqlDatabase } from '@strandline/test-kit';
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { PoolConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { inSession, outboxDatabase } from '../shared/mysql-database.js';
-import { bothKinds, Follower, insert } from '../shared/mysql-follower.js';
+import { bothKinds, Follower, insert, storeIn } from '../shared/mysql-follower.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 
 /** Of this file alone: what is logged as a statement here would stop the pipelines of others. */
@@ -300,7 +300,8 @@ test.each(bothKinds)(
     await server.restart();
     await using db = await outboxDatabase(kind, server.url);
     await db.pool.query('CREATE TABLE orders LIKE outbox');
-    await using follower = await Follower.start(db.url);
+    await using elsewhere = await testDatabase();
+    await using follower = await Follower.start(db.url, storeIn(elsewhere));
     const expected: string[] = [];
     for (const [round, first] of ['outbox', 'orders', 'outbox', 'orders'].entries()) {
       // Ids are given anew from the start on, in the order in which tables are opened.

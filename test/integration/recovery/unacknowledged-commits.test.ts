@@ -1,5 +1,6 @@
 import { startMariadb, startMysql, startPostgres } from '@strandline/servers';
-import { Cluster, runSql, waitUntil } from '@strandline/test-kit';
+import { Cluster, runSql, testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters } from 'strandline';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { readIds } from '../../../packages/recovery/src/repair/unread-ids.js';
 import { allIds, ScannedOutbox } from '../shared/scanned-outbox.js';
@@ -107,9 +108,13 @@ describe.each(Object.entries(SERVERS))('on %s, a commit that waits for a replica
   });
 
   test('is delivered once after a start snapshot', async () => {
+    // On this server, the commits of the SQL store would wait too.
+    await using elsewhere = await testDatabase();
     await using outbox = await ScannedOutbox.on(server);
     await beside(outbox, async () => {
-      await outbox.pipeline({ start: 'snapshot' }).start();
+      await outbox
+        .pipeline({ start: 'snapshot', deadLetters: deadLetters({ postgres: { url: elsewhere.url } }) })
+        .start();
       await waitUntil('the snapshot has begun', () => outbox.handled.includes('1'));
     });
     await outbox.project.insert([5]);

@@ -27,6 +27,11 @@ export function storeOn(url: string): FollowOptions {
   return { deadLetters: deadLetters({ mysql: { url } }) };
 }
 
+/** Names a SQL store on Postgres, for a test whose MySQL server restarts or changes its role. */
+export function storeIn({ url }: { readonly url: string }): FollowOptions {
+  return { deadLetters: deadLetters({ postgres: { url } }) };
+}
+
 /** A pipeline on the table `outbox`, and what it has handed out so far: the payloads, in order. */
 export class Follower implements AsyncDisposable {
   readonly pipeline: Pipeline;
@@ -55,6 +60,7 @@ export class Follower implements AsyncDisposable {
       }),
       offsets: memoryOffsets({ storage }),
       ...(store && { deadLetters: store }),
+      onUndeliverable: 'stop',
       log: this.log,
       handle: (event) => {
         this.events.push(event);

@@ -1,4 +1,4 @@
-import type { LogReaderRequest, OutboxReader } from '@strandline/core';
+import type { DeadLetterStore, LogReaderRequest, OutboxReader } from '@strandline/core';
 import { TestLog } from '@strandline/test-kit';
 import { definePipeline, memoryOffsets, mysql, postgres, type OutboxEvent, type Pipeline } from 'strandline';
 import { expect } from 'vitest';
@@ -12,7 +12,7 @@ interface Options {
   readonly silenceTimeout?: number;
 }
 
-/** An outbox that is read as the role which `init` creates, without a SQL store. */
+/** An outbox that is read as the role which `init` creates. */
 export class ScannedOutbox implements AsyncDisposable {
   readonly log = new TestLog();
   readonly handled: string[] = [];
@@ -43,11 +43,15 @@ export class ScannedOutbox implements AsyncDisposable {
   }
 
   /** It notes the id of each event, and then calls `handle`. */
-  pipeline(options: Options, handle?: (event: OutboxEvent) => unknown): Pipeline {
+  pipeline(
+    { deadLetters, ...options }: Options & { deadLetters?: DeadLetterStore },
+    handle?: (event: OutboxEvent) => unknown,
+  ): Pipeline {
     const pipeline = definePipeline({
       name: this.project.name,
       source: this.source(options),
       offsets: memoryOffsets(),
+      ...(deadLetters && { deadLetters }),
       log: this.log,
       handle: async (event) => {
         this.handled.push(event.id);

@@ -12,7 +12,7 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 type LogOptions = Omit<LiveLogOptions, 'start'>;
 
 const MAKE_READ_ONLY =
-  'make it read-only. It now has transactions that its primary lacks, which matters if it is promoted.';
+  'make it read-only. It now has transactions that its primary lacks, which can stop its replication, and matters if it is promoted.';
 
 /** No error, because the server may be one of several primaries. A read-only replica has refused the store's first write. */
 export function warnOfStoreOnReplica({ warnOnce }: LogOptions): void {
