@@ -53,7 +53,11 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
 
     await waitUntil('/healthz fails', async () => (await healthz()) === 503);
     expect((await fetch(`${admin.url}/livez`)).status).toBe(200);
-    const status = await folder.ask(['status']);
+    // The owner's report, which the command reads, is up to a second old.
+    const status = await waitUntil('the report has the parked keys', async () => {
+      const answer = await folder.ask(['status']);
+      return answer.stdout.includes('key bob (parked)') ? answer : null;
+    });
     expect(status.code).toBe(1);
     expect(status.stdout).toContain('3 keys parked');
     const answers =
@@ -64,7 +68,6 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
       { code: 'KEYS_PARKED', severity: 'warning' },
     ];
     expect(await api('')).toMatchObject({ health: { problems: codes } });
-    // The owner's report, which the command reads, is up to a second old.
     const report = await waitUntil('the report has the failures', async () => {
       const { stdout } = await folder.ask(['status', '--json']);
       return (

@@ -195,7 +195,7 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
       },
     });
     await stage.start(stage.record, { offsets });
-    await stage.untilHandled(await outbox.insert(rowsOf('after')));
+    await stage.untilHandled(await outbox.insert(rowsOf('late')));
     expect(stage.ids).toEqual(['4', '5', '6']);
   });
 

@@ -4,7 +4,7 @@ import { waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { IdJoin } from '../../../packages/recovery/src/support/id-join.js';
 import { HorizonAdvance } from '../../../packages/recovery/src/verify/advance-horizon.js';
-import { connect, Deployment, run } from '../shared/postgres-deployment.js';
+import { connect, Deployment } from '../shared/postgres-deployment.js';
 import { Host, Site } from './horizon-site.js';
 
 /** Enough for several steps of a scan. */
@@ -12,11 +12,7 @@ const ROWS = 30_000;
 const LOAD = `insert into outbox select n, 'k' || n % 100, 'p' || n from generate_series(100001, ${String(100_000 + ROWS)}) n`;
 
 const host = new Host();
-beforeAll(async () => {
-  await host.start();
-  // Its lock after a load would fail the migrations, which do not wait.
-  await run(host.server.url, 'alter system set autovacuum = off', 'select pg_reload_conf()');
-});
+beforeAll(() => host.start());
 afterAll(() => host[Symbol.asyncDispose]());
 
 /** Runs `migrate` once, while the next scan waits for its first page to be taken. Resolves with its result or its error. */
@@ -33,8 +29,9 @@ function duringScan(migrate: () => Promise<unknown>): Promise<unknown> {
   });
 }
 
-/** Fails instead of waiting for a lock. */
-const atOnce = (statement: string): string => `begin; lock table outbox nowait; ${statement}; commit`;
+/** Waits for a single query of the pipeline, but not for a scan, which stands still until the migration ends. */
+const atOnce = (statement: string): string =>
+  `begin; set local lock_timeout = '2s'; lock table outbox; ${statement}; commit`;
 
 const problems = ({ pipeline }: Site): unknown[] =>
   problemsOf({ ...pipeline.status(), details: pipeline.details() }).filter(
@@ -67,6 +64,7 @@ describe('a migration', () => {
     const migrated = duringScan(() => site.sql(atOnce(statement)));
     expect(await site.check()).toBeGreaterThan(ROWS);
     expect(await migrated).not.toBeInstanceOf(Error);
+    expect(site.log.has('has given way')).toBe(false);
     expect(site.log.lines.filter(({ level }) => level === 'warn')).toEqual([]);
   });
 

@@ -115,6 +115,8 @@ test('an inbox on Postgres notices another server behind a pooler that keeps its
   pooled.port = new URL(bouncer.url).port;
   const connections = new Set<object>();
   const { pool } = database.open(1, pooled.href);
+  // A restart can take longer than the pool keeps an idle connection.
+  (pool as Pool).options.idleTimeoutMillis = 0;
   (pool as Pool).on('acquire', (client: object) => connections.add(client));
   const handle = database.handlerOn(pool, () => undefined);
   const direct = database.handler(() => undefined, { name: 'direct' });

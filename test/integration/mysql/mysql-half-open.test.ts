@@ -1,7 +1,14 @@
-import { TcpProxy, type TestMysqlDatabase } from '@strandline/test-kit';
+import { TcpProxy, testDatabase, type TestMysqlDatabase } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { outboxDatabase } from '../shared/mysql-database.js';
-import { bothKinds, Follower, insert, insertMany, type FollowOptions } from '../shared/mysql-follower.js';
+import {
+  bothKinds,
+  Follower,
+  insert,
+  insertMany,
+  storeIn,
+  type FollowOptions,
+} from '../shared/mysql-follower.js';
 
 /** Short, so that the tests are; no less is allowed. */
 const deadline = { silenceTimeout: 1_000, connectTimeout: 1_000 };
@@ -59,10 +66,14 @@ async function survive(
   rows: number,
   options: FollowOptions = {},
 ): Promise<number> {
+  // The connections of the SQL store would otherwise be most of those that die.
+  await using elsewhere = await testDatabase();
   let refused = 0;
   for (let at = 0; at < dying.length; at += AT_ONCE) {
     const victims = await Promise.all(
-      dying.slice(at, at + AT_ONCE).map((death) => Victim.start(db, death, options)),
+      dying
+        .slice(at, at + AT_ONCE)
+        .map((death) => Victim.start(db, death, { ...options, ...storeIn(elsewhere) })),
     );
     try {
       await insert(db.pool, 'last');

@@ -82,7 +82,7 @@ test.each(['mysql', 'mariadb'] as const)(
     await owner.start();
     await next.start();
     await outbox.insert(rowsInTurn(100, 50));
-    await waitUntil('the window is full', () => owner.status().paused === 'window');
+    await waitUntil('the window is full', () => owner.status().paused === 'window' && seen.length >= 2);
     expect(seen).toHaveLength(2);
     await outbox.sessionsOf('full').end('owner');
     await waitUntil('those that run are told', () => told.length === 2);

@@ -498,7 +498,7 @@ describe('while the pipeline runs', () => {
 
   test('a mapped column is dropped: what came before is delivered, and without the mapping the rest', async () => {
     await using app = await App.create();
-    const pipeline = await app.start();
+    const pipeline = await app.start({}, STOPPING);
     await insert(app, 'a', 'b');
     await app.sql('ALTER TABLE outbox DROP payload');
     await app.sql(`INSERT INTO outbox (key) VALUES ('c')`);

@@ -108,7 +108,10 @@ describe('a fast shutdown of Postgres', () => {
   ])('is clean %s, and the stream continues after the restart', async (_, rows) => {
     await using db = await testDatabase(server.url);
     const outbox = await createOutbox(db);
+    await using elsewhere = await testDatabase();
     await using run = await startRun(postgres({ ...outbox, ...FAST_RECONNECT }), {
+      // A restart of the SQL store would begin a new session at its checkpoint.
+      deadLetters: deadLetters({ postgres: { url: elsewhere.url } }),
       behaviour: { hold: ['*'] },
       window: { events: 100 },
     });

@@ -514,7 +514,8 @@ describe('column values are the same in the snapshot and in the stream', () => {
         'quote_all_identifiers = on',
         `client_encoding = 'LATIN1'`,
         `default_transaction_isolation = serializable`,
-        `statement_timeout = 1`,
+        // The SQL store must have time to replace it at its login.
+        `statement_timeout = 500`,
         'idle_in_transaction_session_timeout = 1',
         'lock_timeout = 1',
       ],

@@ -76,10 +76,15 @@ describe('with a SQL store', () => {
   test('a role without DDL rights starts only once the state tables exist', async () => {
     await using shop = await Shop.open();
     const store = deadLetters(shop.database.options());
+    // These calls add their tables to the migration.
+    store.idLists?.();
+    store.history?.('required');
+    store.keyMappings?.();
     await store.migrate?.({ apply: true });
     await store.close();
     const poor = await shop.database.poorUser();
-    await poor.grant();
+    const grant = `grant all on all tables in schema public to ${new URL(poor.url).username}`;
+    await shop.database.run(grant);
     const command = shop.define(poor.url);
     const refusal = {
       code: 'LETTERS_SCHEMA',
@@ -93,7 +98,7 @@ describe('with a SQL store', () => {
     );
 
     await shop.database.run((await command.deadLetters?.migrate())?.sql ?? '');
-    await shop.database.run(`grant all on all tables in schema public to ${new URL(poor.url).username}`);
+    await shop.database.run(grant);
     const owner = await shop.start(poor.url);
     await command.control.pause();
     await waitUntil('the owner is paused', () => owner.status().paused === 'operator');
