@@ -43,7 +43,6 @@ function pipelineOn(db: TestMysqlDatabase, events: OutboxEvent[], log: TestLog):
       outbox: { table: 'outbox', id: 'id', key: 'id', payload: 'payload' },
     }),
     offsets: memoryOffsets(),
-    drainTimeout: 0,
     log,
     handle: (event) => void events.push(event),
   });

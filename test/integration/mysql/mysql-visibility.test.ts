@@ -1,5 +1,6 @@
 import { startMariadb, startMysql } from '@strandline/servers';
-import { MysqlTestOutbox, rowsOf, waitUntil } from '@strandline/test-kit';
+import { MysqlTestOutbox, rowsOf, testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters } from 'strandline';
 import { assert, expect, test } from 'vitest';
 import { findTable } from '../../../packages/mysql/src/catalog/table.js';
 import { parseMysqlOptions } from '../../../packages/mysql/src/config/config.js';
@@ -19,10 +20,15 @@ test("MariaDB: with visibility 'committed', a transaction that is logged and wai
   });
   await using outbox = await MysqlTestOutbox.create('mariadb', server.url);
   const { pool } = outbox.db;
+  // On this server, the write that precedes the first call would wait too.
+  await using elsewhere = await testDatabase();
   const run = async (visibility: 'committed' | 'logged'): Promise<boolean[]> => {
     const found: boolean[] = [];
     await using app = new Pipelines(outbox, visibility);
-    await app.start(async ({ id }) => void found.push(await outbox.has(id)), { source: { visibility } });
+    await app.start(async ({ id }) => void found.push(await outbox.has(id)), {
+      source: { visibility },
+      deadLetters: deadLetters({ postgres: { url: elsewhere.url } }),
+    });
     for (let round = 1; round <= 3; round += 1) {
       // It gives up waiting after the first time, until it is switched on again.
       await pool.query('SET GLOBAL rpl_semi_sync_master_enabled = OFF');

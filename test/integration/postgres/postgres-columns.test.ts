@@ -47,12 +47,13 @@ describe('a payload in a large object', () => {
       `grant select on outbox to ${readerOf(name)}; create schema strandline authorization ${readerOf(name)}`,
     );
     const source = { ...single, url: asReader(url) };
-    const denied = await stage.start(source);
+    const stopping = { onUndeliverable: 'stop' } as const;
+    const denied = await stage.start(source, stopping);
     await stage.sql(insert(1), "insert into outbox values (2, 'key', 4000000000, null)");
     const grant = `grant select on pg_catalog.pg_largeobject to ${readerOf(name)};`;
     await expect(denied.finished).rejects.toThrow(grant);
     await stage.sql(grant);
-    const missing = stage.start(source).then(({ finished }) => finished);
+    const missing = stage.start(source, stopping).then(({ finished }) => finished);
     await expect(missing).rejects.toMatchObject({ code: 'PG_LARGE_OBJECT' });
     await stage.sql(`select lo_from_bytea(4000000000, '{"n": 2}')`);
     await stage.start(source);
