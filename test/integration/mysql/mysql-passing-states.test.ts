@@ -71,13 +71,6 @@ test.each([
     address.redirect(replica.url);
     address.cut();
     address.mend();
-    await new Promise((r) => setTimeout(r, 6000));
-    console.log(
-      'DBG',
-      problems(follower.pipeline),
-      JSON.stringify(follower.log.lines.slice(-4)),
-      follower.failure,
-    );
     await reports(follower, `REOPENING the pipeline failed to open (${code})`);
     await insert(db.pool, 'b');
     address.redirect(primary.url);
