@@ -553,8 +553,9 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
   });
   afterAll(() => replica[Symbol.asyncDispose]());
 
-  async function movedToReplica(): Promise<InitProject> {
+  async function movedToReplica(store?: { readonly url: string }): Promise<InitProject> {
     const app = await InitProject.create(primary);
+    if (store !== undefined) app.store = () => deadLetters({ postgres: { url: store.url } });
     await app.sql("alter table outbox add created_at datetime not null default '2020-01-01'");
     await app.deliver(1);
     await replica.catchUp();
@@ -652,10 +653,9 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     ['at', []],
     ['after', [2]],
   ])('seeded from a backup taken %s the offset', async (_, unlogged) => {
-    await using app = await movedToReplica();
-    // The store's last writes follow the offset.
-    await replica.catchUp();
-    await (await app.define()).offset.set('now');
+    // On the primary, the last writes of the SQL store would follow the offset.
+    await using elsewhere = await testDatabase();
+    await using app = await movedToReplica(elsewhere);
     await app.insert(...unlogged);
     await replica.catchUp();
     await endDumps(replica);
