@@ -1,8 +1,10 @@
 import { execFile } from 'node:child_process';
 import { pbkdf2Sync, randomBytes } from 'node:crypto';
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { alterUserScramCredentialsV0, Connection } from '@platformatic/kafka';
 import type { ClusterOptions } from '../../../packages/kafka/src/client/cluster-options.js';
@@ -16,7 +18,7 @@ import {
   type TestKafka,
 } from '@strandline/test-kit';
 import { deadLetters, definePipeline, kafka, memoryOffsets, postgres, relayKafka } from 'strandline';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
 
 const run = promisify(execFile);
 const STORE_PASSWORD = 'changeit';
@@ -98,9 +100,10 @@ function settingsOf(port: number, keystore: string): KafkaSettings {
   };
 }
 
-/** Connections that this process has open. */
-function connections(): number {
-  return process.getActiveResourcesInfo().filter((resource) => resource === 'TCPSocketWrap').length;
+/** Counts the TLS connections that this process opens from now on. Those of the SQL store are in plain text. */
+function countConnections(): () => number {
+  const connect = vi.spyOn(Socket.prototype, 'connect');
+  return () => connect.mock.contexts.filter((socket) => socket instanceof TLSSocket).length;
 }
 
 // Such a broker is always of this machine's Java, as a cluster is.
@@ -132,6 +135,7 @@ describe('brokers that ask who comes, by TLS and a password', () => {
         (seen[key] ??= []).push((payload as { n: number }).n);
       },
     });
+    const connections = countConnections();
     await Promise.all([relay.start(), reader.start()]);
     const write = async (n: number): Promise<void> => {
       await insertRows(
@@ -147,6 +151,7 @@ describe('brokers that ask who comes, by TLS and a password', () => {
     };
     await writeFor(1);
     const before = connections();
+    expect(before).toBeGreaterThan(0);
     await writeFor(4);
     expect(connections()).toBeLessThanOrEqual(before);
     const all = Array.from({ length: last }, (_, index) => index + 1);
