@@ -266,7 +266,7 @@ describe.each(CHANGES)('%s', (_, change) => {
     // The lock of a crashed owner that had one can outlast its report.
     store.saved = offsetAt(50, { identity: { ...IDENTITY, lettersWait: 'yes' } });
     await change(pipeline.offset);
-    expect(store.saved?.watermark).not.toBe('p50');
+    expect((await pipeline.offset.show()).offset?.watermark).not.toBe('p50');
   });
 
   it('ignores processes that have failed', async () => {
