@@ -286,10 +286,10 @@ const delivery: readonly Mutation[] = [
     becomes: 'true',
   },
   {
-    name: 'the offset shows only parked keys as waiting in the table',
-    file: 'delivery/dead-letters/dead-letter-queue.js',
-    line: 'return this.#keys.size > 0;',
-    becomes: "return this.#keys.in('parked').size > 0;",
+    name: 'the offset does not show that its owner has a SQL store',
+    file: 'delivery/checkpoint/offset-claim.js',
+    line: "? 'yes' : undefined;",
+    becomes: "? 'no' : undefined;",
   },
   {
     name: 'a key is live again before the log has brought its letters',
@@ -730,8 +730,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a lost offset is taken for a reset',
     file: 'delivery/checkpoint/progress.js',
-    line: '(await config.offsets.replaced(name)) !== null;',
-    becomes: 'true;',
+    line: '(await config.offsets.replaced(name)) !== null)',
+    becomes: 'true)',
   },
   {
     name: 'the settled ranges survive a restore of the SQL store',
@@ -1129,9 +1129,9 @@ const projections: readonly Mutation[] = [
   },
   {
     name: "a group of keys takes the previous group's receipt for its own",
-    file: 'recovery/replay/holds/hold-receipts.js',
-    line: 'return GROUP + attempt;',
-    becomes: 'return GROUP;',
+    file: 'recovery/replay/holds/live-hold.js',
+    line: 'group: id }',
+    becomes: "group: 'g' }",
   },
   {
     name: 'a rebuild applies discarded events',
@@ -1352,7 +1352,7 @@ const copies: readonly Mutation[] = [
   {
     name: 'a failover behind one address waits for the former owner',
     file: 'delivery/checkpoint/offset-claim.js',
-    line: 'databaseOf(this.#config.source)?.address',
+    line: 'databaseOf(source)?.address',
     becomes: 'undefined',
   },
 ];
