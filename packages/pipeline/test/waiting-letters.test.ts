@@ -35,7 +35,7 @@ function shop() {
     source.append(event('a', source.head + 1));
   };
   const record = () => storage.get('orders')?.identity['lettersWait'];
-  return { define, write, record };
+  return { define, write, record, storage };
 }
 
 test('an owner with a SQL store marks the offset from its claim on, and a move keeps the mark', async () => {
@@ -48,6 +48,17 @@ test('an owner with a SQL store marks the offset from its claim on, and a move k
   await first.stop();
   expect(record()).toBe('yes');
   await define().offset.set('now');
+  expect(record()).toBe('yes');
+});
+
+test('an offset that is imported into an emptied store keeps the mark', async () => {
+  const { define, record, storage } = shop();
+  const first = define();
+  await first.start();
+  await first.stop();
+  const exported = await define().offset.export();
+  storage.clear();
+  await define().offset.import(exported);
   expect(record()).toBe('yes');
 });
 

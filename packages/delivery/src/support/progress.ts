@@ -180,8 +180,9 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
  */
 export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
   const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
+  const { lettersWait } = saved?.identity ?? identity;
   const kept = checkpoint === undefined ? urlDatabase : undefined;
-  const records = { controls, ...ownersOf(saved?.identity), urlDatabase: database ?? kept };
+  const records = { controls, ...ownersOf(saved?.identity), lettersWait, urlDatabase: database ?? kept };
   return withRecords(unbound(identity), records);
 }
 
