@@ -5,7 +5,7 @@ import { Command, CommanderError } from 'commander';
 import { programOf } from './command-kit/invocation.js';
 import { mayLoadEnvFile } from './command-kit/merely-reads.js';
 import type { PipelineFlags } from './command-kit/options.js';
-import { warnOfIgnoredValues } from './command-kit/repeated-flags.js';
+import { refuseDroppedValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
 import { startExitingAtSignals } from './process/first-process.js';
@@ -154,7 +154,7 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
       '--dotenv <file>',
       'load environment variables from a file; refuses if an exported address contradicts it',
     );
-  return warnOfIgnoredValues(program, streams)
+  return refuseDroppedValues(program)
     .hook('preAction', async (_, action) => {
       const { readDotenv } = await import('./config/dotenv.js');
       const { config, dotenv, json } = action.optsWithGlobals<PipelineFlags>();

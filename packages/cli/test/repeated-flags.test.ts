@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { CommanderError, type Command, type Option } from 'commander';
 import { expect, test } from 'vitest';
-import { addCommands, createProgram } from '../src/main.js';
+import { addCommands, createProgram, main } from '../src/main.js';
 
 const REPEATABLE = [
   'init --table',
@@ -45,10 +45,10 @@ function twoValues({ argChoices, flags }: Option): string[] {
   return argChoices?.slice(0, 2) ?? (/--limit|<number>/.test(flags) ? ['1', '2'] : ['1h', '2h']);
 }
 
-test('every flag of every command collects its values or warns, in every spelling', async () => {
+test('every flag of every command uses all its values or is refused, in every spelling', async () => {
   const program = createProgram(process, () => undefined);
   await addCommands(program, process);
-  const silent = new Set<string>();
+  const collecting = new Set<string>();
   for (const [path, command] of leavesOf(program)) {
     const options: Option[] = [];
     for (let owner: Command | null = command; owner !== null; owner = owner.parent)
@@ -68,31 +68,35 @@ test('every flag of every command collects its values or warns, in every spellin
         ...(short === undefined ? [] : [[short, first], [short + first]]),
       ];
       for (const spelling of spellings) {
-        const { stderr } = await parse(...path, ...needed, ...spelling, long, last);
+        const { stderr, options: parsed } = await parse(...path, ...needed, ...spelling, long, last);
         const name = [...path, long].join(' ');
-        if (stderr === 'action') silent.add(name);
-        else
-          expect(stderr, name).toMatch(
-            new RegExp(`^strandline: warning: ${long} .* so ("${first}"|value 1 .*) is ignored`),
-          );
+        if (stderr === 'action') {
+          collecting.add(name);
+          expect(parsed, name).toHaveProperty(option.attributeName(), [first, last]);
+        } else {
+          expect(stderr, name).toContain(`error: option '${option.flags}' takes one value`);
+          expect(stderr, name).not.toMatch(/action$/);
+        }
       }
     }
   }
-  expect([...silent]).toEqual(REPEATABLE);
+  expect([...collecting]).toEqual(REPEATABLE);
 });
 
-test('names each ignored value before the action, and keeps the last', async () => {
-  expect(await parse('destroy', '-ypa', '--json', '-p', 'b', '-pc', '--pipeline=c')).toMatchObject({
-    options: { pipeline: 'c' },
-    stderr:
-      'strandline: warning: --pipeline takes one value in this command, so "a" is ignored and "c" is used.\n' +
-      'strandline: warning: --pipeline takes one value in this command, so "b" is ignored and "c" is used.\naction',
-  });
+test('exits with 2 before it loads a config', async () => {
+  let stderr = '';
+  const streams = {
+    stdin: Readable.from([]),
+    stdout: { write: () => expect.fail('wrote to stdout') },
+    stderr: { write: (text: string) => (stderr += text) },
+  };
+  expect(await main(['destroy', '-ypa', '--pipeline=b'], streams)).toBe(2);
+  expect(stderr).toMatch(/^error: option '-p, --pipeline <name>' takes one value/);
 });
 
 test.each([
-  ['--dotenv a keys --dotenv b list', /"a" is ignored/],
-  ['init --prune 30d --prune', /"30d" is ignored and its default is used/],
+  ['--dotenv a keys --dotenv b list', /--dotenv <file>' takes one value/],
+  ['init --prune 30d --prune', /--prune .* takes one value/],
   ['status -p a -p a --json --json', /^action$/],
   ['init --role mine', /^action$/],
   ['keys hold -p a -- -pb', /^action$/],
@@ -109,6 +113,6 @@ test.each([
   ['--name', 'host=h password=hunter2'],
 ])('shows no secret of %s %s', async (flag, value) => {
   const { stderr } = await parse('init', flag, value, flag, `${value}0`);
-  expect(stderr).toContain('value 1 (not shown) is ignored');
+  expect(stderr).toContain('takes one value');
   expect(stderr).not.toContain('hunter2');
 });

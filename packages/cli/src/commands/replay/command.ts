@@ -3,12 +3,12 @@ import type { Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
+import { collect } from '../../command-kit/keys.js';
 import { LOG_TARGET_HELP } from '../../command-kit/log-target.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import type { Streams } from '../../output/streams.js';
 import { untilStopped } from '../../process/signals.js';
 import {
-  collect,
   parseFrom,
   parseSince,
   parseTo,

@@ -1,11 +1,9 @@
-import { readThrown } from '@strandline/core';
-import { readTextFile, refuseInvalidText } from '@strandline/core/files';
 import { currentInvocation } from '@strandline/core/remedy';
 import { shellWord, type LogTarget, type Pipeline, type RebuildOptions } from '@strandline/pipeline';
 import { InvalidArgumentError } from 'commander';
-import { withFullKey, type PipelineFlags } from '../../command-kit/options.js';
+import { namedKeys, type KeyFlags } from '../../command-kit/keys.js';
+import type { PipelineFlags } from '../../command-kit/options.js';
 import { parseLogTarget, resolveLogTarget } from '../../command-kit/log-target.js';
-import { CliError } from '../../errors.js';
 import type { Streams } from '../../output/streams.js';
 
 interface Argument<T> {
@@ -13,11 +11,8 @@ interface Argument<T> {
   readonly target: T;
 }
 
-export interface RebuildCommandOptions extends PipelineFlags {
-  /** A list if the flag was repeated. */
-  readonly key?: string | readonly string[];
+export interface RebuildCommandOptions extends PipelineFlags, KeyFlags {
   readonly keysChangedSince?: Argument<LogTarget>;
-  readonly keysFile?: string;
   readonly handler?: string;
   readonly as?: string;
   readonly restart?: true;
@@ -35,10 +30,6 @@ export interface ReplayCommandOptions extends RebuildCommandOptions {
 
 /** Only a replay has `from`. */
 export type AnyCommandOptions = RebuildCommandOptions & Partial<ReplayCommandOptions>;
-
-export function collect(text: string, earlier: RebuildCommandOptions['key']): string | string[] {
-  return earlier === undefined ? text : [earlier, text].flat();
-}
 
 export function parseFrom(text: string): Argument<LogTarget | 'earliest'> {
   const target = parseLogTarget(text);
@@ -58,22 +49,6 @@ export function parseSince(text: string): Argument<LogTarget> {
   return { text, target };
 }
 
-/** Blank lines are ignored. In any other line, spaces belong to the key. */
-function readKeys(file: string): string[] {
-  try {
-    return readTextFile(file)
-      .split('\n')
-      .filter((line) => line.trim() !== '');
-  } catch (cause) {
-    throw new CliError(
-      'CLI_FILE',
-      `Cannot read the keys in ${file} (${readThrown(cause).code ?? 'unknown error'}).`,
-      'Name a text file that has one key on each line.',
-      { cause },
-    );
-  }
-}
-
 /** The options that a rebuild and a replay have in common, without those whose flag is absent. */
 export async function selectionOf(
   pipeline: Pipeline,
@@ -81,11 +56,9 @@ export async function selectionOf(
   streams: Streams,
 ): Promise<RebuildOptions> {
   const { handler, as, restart, dryRun, keysFile, keysChangedSince: since } = options;
-  const named = new Set<string>();
-  for (const key of [options.key ?? []].flat()) named.add((await withFullKey(pipeline, { key })).key);
-  const [key] = named.size === 1 ? named : [];
-  const keys = named.size > 1 ? [...named] : keysFile === undefined ? undefined : readKeys(keysFile);
-  refuseInvalidText();
+  const named = await namedKeys(pipeline, options);
+  const [key] = named?.length === 1 && keysFile === undefined ? named : [];
+  const keys = key === undefined ? named : undefined;
   return {
     ...(key !== undefined && { key }),
     ...(handler !== undefined && { handler }),
