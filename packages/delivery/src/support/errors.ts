@@ -35,6 +35,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_KEY_STATE'
   /** The key's handler did not finish in time, and nothing was changed. Hold the key, and try again when the call has ended. */
   | 'PIPELINE_KEY_BUSY'
+  /** What an action would do has changed since its plan was shown, so nothing was changed. Make a new plan, and check it again. */
+  | 'PLAN_CHANGED'
   /** The request needs live events, and this process is not the owner. Send it to the owner, which `strandline status` names. */
   | 'PIPELINE_NOT_OWNER'
   /** Parking and skipping need a dead-letter table. Hold the key instead, or configure `deadLetters`. */
