@@ -49,6 +49,9 @@ const VALUE = '1';
 const BUILDERS = new Map<string | undefined, (given: string[]) => string[]>([
   ['strandline', (given) => given],
   ['commandHint', (given) => given.slice(1)],
+  // Their options vary, and their own tests give them to the parser.
+  ['replayCommand', () => ['rebuild']],
+  ['rebuildCommand', () => ['rebuild']],
   ['setOffset', (given) => ['offsets', 'set', ...given]],
 ]);
 

@@ -108,7 +108,7 @@ export { Background, type BackgroundWork } from './session/background.js';
 export type { Intervention } from './session/interventions.js';
 export { Session } from './session/session.js';
 export { loadAnyOffset } from './state/any-offset.js';
-export { editControls } from './state/change-controls.js';
+export { changeControls, editControls } from './state/change-controls.js';
 export { loadFormer, removeFormer } from './state/former-controls.js';
 export { keyDigest } from './telemetry/logger.js';
 export {
@@ -123,6 +123,7 @@ export {
   type ReplayHold,
   type ReplayHoldView,
 } from './state/replay-holds.js';
+export { halfRebuiltOf, withHalfRebuilt, type HalfRebuilt } from './state/half-rebuilt.js';
 export { errorText } from './status/error-text.js';
 export type { GroupsStatus, GroupStatus } from './status/group-status.js';
 export { readInstanceDetails, type InstanceDetails } from './status/instance-details.js';

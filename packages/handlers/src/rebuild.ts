@@ -1,10 +1,7 @@
 import {
-  advise,
   pasteable,
-  strandline,
   warning,
   type HandlerContext,
-  type RemedyLike,
   type RemoteClearing,
 } from '@strandline/core';
 
@@ -44,7 +41,7 @@ export class RemoteRebuilds implements RemoteClearing {
   readonly isDeclared: boolean;
   readonly remedy: string;
   readonly #destination: DestinationWording;
-  readonly #logged = new Set<string>();
+  #hasWarned = false;
 
   constructor(destination: DestinationWording, isDeclared: boolean) {
     const { reader, place, guide } = destination;
@@ -54,36 +51,19 @@ export class RemoteRebuilds implements RemoteClearing {
   }
 
   beforeSending(ctx: HandlerContext): void {
-    const run = ctx.replayRun;
-    if (run?.isRebuild === true) {
-      if (this.isDeclared) return;
-      const { name, reader, ids, place, guide } = this.#destination;
-      this.#warnOnce(
-        ctx,
-        `This rebuild only reaches the ${name}. A ${reader} that deduplicates by ${ids} alone drops it, and its cleared keys stay empty.`,
-        `If the ${reader} ignores the ${place}, change it as ${guide} describes, and rebuild again.`,
-      );
-    } else if (typeof run?.rebuilds === 'string') {
-      this.#warnOnce(
-        ctx,
-        'This replay has called onReplayStart, but its messages are not marked as a rebuild. A destination that deduplicates by idempotencyKey drops it, and its cleared keys stay empty.',
-        advise`Run ${strandline('rebuild')}. To limit it to the same keys, add this replay's options for them.`,
-      );
-    }
-  }
-
-  #warnOnce(ctx: HandlerContext, problem: string, remedy: RemedyLike): void {
-    if (this.#logged.has(problem)) return;
-    this.#logged.add(problem);
+    if (ctx.replayRun?.isRebuild !== true || this.isDeclared || this.#hasWarned) return;
+    this.#hasWarned = true;
+    const { name, reader, ids, place, guide } = this.#destination;
+    const problem = `This rebuild only reaches the ${name}. A ${reader} that deduplicates by ${ids} alone drops it, and its cleared keys stay empty.`;
     const fields = warning(
       /**
        * A warning: an inbox, broker or receiver may drop the events of a replay as duplicates, or apply them after newer ones. Follow its
        * `remedy`.
        */
       'REPLAY_DESTINATION',
-      remedy,
+      `If the ${reader} ignores the ${place}, change it as ${guide} describes, and rebuild again.`,
     );
     // In a replay, `ctx.pipeline` is the replay's name.
-    ctx.log.warn(pasteable(fields, ctx.replayRun?.rebuilds ?? undefined), problem);
+    ctx.log.warn(pasteable(fields, ctx.replayRun.rebuilds ?? undefined), problem);
   }
 }

@@ -31,6 +31,7 @@ export { tail, type TailOptions } from './replay/tail.js';
 export type { NamedCount } from './replay/report/tally.js';
 export { checkTarget, resolveTarget, startOf, targetOf } from './replay/request/targets.js';
 export { parseTime, requireTime, TIME_EXAMPLES } from './replay/request/time.js';
+export type { ReplayPlan } from './replay/request/plan.js';
 export { Replays } from './replays.js';
 export { OwnerRecovery, RECOVERY } from './runner-recovery.js';
 export { isNew } from './start-from/first-start.js';

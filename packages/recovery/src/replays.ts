@@ -1,4 +1,3 @@
-import { logWarning } from './replay/report/replay-warning.js';
 import { makePasteable, warning, type Logger } from '@strandline/core';
 import {
   inOperation,
@@ -9,24 +8,29 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
-import { apartFrom, type HoldNote, type ReplayHost } from './replay/holds/hold-store.js';
+import { asFormerRun } from './replay/former-runs.js';
+import { apartFrom, noteOf, type HoldNote, type ReplayHost } from './replay/holds/hold-store.js';
 import { LiveHold } from './replay/holds/live-hold.js';
-import { isRebuild } from './replay/request/mode.js';
 import type { OpenWork } from './replay/work/open-work.js';
 import {
+  asRebuild,
   parseRebuildOptions,
   parseReplayOptions,
+  takesHolds,
   type RebuildOptions,
   type ReplayOptions,
   type ReplayRequest,
 } from './replay/request/options.js';
+import { termsOf, underPlan } from './replay/request/plan.js';
+import { refuseRepeats, refuseUncleared } from './replay/request/refusals.js';
 import { withPlannedRows } from './replay/reading/planned-rows.js';
 import { ReplayRecovery } from './replay/recovery.js';
 import { previewOf, type Replay, type ReplayPreview } from './replay/report/replay.js';
 import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
-import { notesOf, refusePartial, warningsOf } from './replay/work/start-hook.js';
+import { notesOf } from './replay/work/start-hook.js';
 import { Tally } from './replay/report/tally.js';
+import { holdsOf, unfinishedRange } from './replay/unfinished.js';
 import type { UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */
@@ -44,8 +48,8 @@ export class Replays {
   /** Whether the pipeline runs in this process, as opposed to being defined for a command. */
   #isStarted = false;
   readonly #closing = new AbortController();
-  /** By name; null while it opens. */
-  readonly #running = new Map<string, RunningReplay | null>();
+  /** By name; null while it opens. A dry run takes no name. */
+  readonly #running = new Map<string | symbol, RunningReplay | null>();
   /** `close` waits for these. */
   readonly #tasks = new Tasks();
 
@@ -55,12 +59,8 @@ export class Replays {
     this.#openWork = openWork;
     this.#live = live;
     const resume = async (options: ReplayOptions, note: HoldNote): Promise<void> => {
-      if (this.#mustLoad(options)) await this.#load();
-      const parsed = parseReplayOptions(options, config, {
-        isStrict: note.strict,
-        isClearedRemotely: note.remote,
-      });
-      const request = note.several ? { ...parsed, keys: 'stored' as const } : parsed;
+      if (this.#mustLoad()) await this.#load();
+      const request = resumed(parseReplayOptions(options, config), config, note);
       // The replay logs its own failure.
       (await this.#start(request, true)).finished.then(
         ({ incompleteKeys = [] }) => {
@@ -88,23 +88,23 @@ export class Replays {
   }
 
   async start(options: ReplayOptions): Promise<Replay> {
-    if (this.#mustLoad(options)) await this.#load();
-    const request = parseReplayOptions(options, this.#config);
-    refusePartial(request);
-    return this.#start(request, false);
+    if (this.#mustLoad()) await this.#load();
+    return this.#start(parseReplayOptions(options, this.#config), false);
   }
 
   async rebuild(options: RebuildOptions): Promise<Replay> {
-    if (this.#mustLoad(options)) await this.#load();
-    return this.#start(parseRebuildOptions(options, this.#config), false);
+    if (this.#mustLoad()) await this.#load();
+    const request = parseRebuildOptions(options, this.#config);
+    refuseUncleared(request, this.#config);
+    return this.#start(request, false);
   }
 
   /**
    * Whether the user's code must be loaded first. The meaning of the options depends on its `onReplayStart` hook and
-   * its named handlers.
+   * its named handlers, so a dry run needs it too.
    */
-  #mustLoad(options: RebuildOptions | undefined): boolean {
-    return this.#config.code.current === null && options?.dryRun !== true && !this.#isClosing();
+  #mustLoad(): boolean {
+    return this.#config.code.current === null && !this.#isClosing();
   }
 
   #load(): Promise<void> {
@@ -125,17 +125,18 @@ export class Replays {
         'Wait for it, stop it, or give this replay another name with as (--as).',
       );
     }
-    this.#running.set(name, null);
+    const slot = request.dryRun ? Symbol(name) : name;
+    this.#running.set(slot, null);
     const ended = new AbortController();
     const forget = (): void => {
       ended.abort();
-      this.#running.delete(name);
+      this.#running.delete(slot);
     };
     const opening = this.#open(request, isRecovery, ended.signal);
     this.#tasks.add(opening.catch(() => undefined));
     try {
       const replay = await opening;
-      this.#running.set(name, replay);
+      this.#running.set(slot, replay);
       this.#tasks.add(replay.finished.then(forget, forget));
       // `close` may have been called while the replay was opening.
       if (this.#isClosing()) void replay.stop();
@@ -149,14 +150,15 @@ export class Replays {
 
   /** Opens the range as a dry run does, and reads no event. */
   async preview(options: ReplayOptions): Promise<ReplayPreview> {
-    if (this.#mustLoad(options)) await this.#load();
+    if (this.#mustLoad()) await this.#load();
     const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
     if (this.#isClosing()) throw this.#closed();
+    refuseRepeats(request, this.#config);
     const log = this.#log.child({ replay: request.name });
     if (request.keys !== undefined) {
       const summary = await (await this.#start(request, false)).finished;
       return {
-        ...previewOf(summary, this.#config, warningsOf(request, this.#config)),
+        ...previewOf(summary, this.#config, []),
         complete: summary.complete,
       };
     }
@@ -165,7 +167,7 @@ export class Replays {
     const closed = this.#openWork({ config, request, signal: this.#closing.signal, log }).then(
       async (opened) => {
         await opened.reader.close();
-        return previewOf(opened, this.#config, warningsOf(request, this.#config));
+        return previewOf(opened, this.#config, []);
       },
     );
     const end = (): void => {
@@ -189,12 +191,16 @@ export class Replays {
     await this.#tasks.idle();
   }
 
-  async #open(request: ReplayRequest, isRecovery: boolean, ended: AbortSignal): Promise<RunningReplay> {
-    const log = this.#log.child({ replay: request.name });
-    await this.#live.checkIdentity(request.dryRun);
+  async #open(asked: ReplayRequest, isRecovery: boolean, ended: AbortSignal): Promise<RunningReplay> {
+    const log = this.#log.child({ replay: asked.name });
+    await this.#live.checkIdentity(asked.dryRun);
+    const unfinished = await unfinishedRange(this.#config, asked.name, { signal: this.#closing.signal, log });
+    const isFormer = !isRecovery && !asked.restart && unfinished !== null && unfinished.mode === undefined;
+    const meant = isFormer ? await this.#continuingFormer(asked) : asked;
+    refuseRepeats(meant, this.#config);
+    const terms = await termsOf(meant, this.#config, unfinished !== null);
+    const request = underPlan(meant, terms);
     if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
-    const warnings = warningsOf(request, this.#config);
-    for (const one of warnings) logWarning(log, one);
     const replay = {
       config: this.#configFor(request, log, ended),
       live: this.#live,
@@ -202,15 +208,25 @@ export class Replays {
       request,
       log,
       tally: new Tally(),
+      terms,
       signal: this.#closing.signal,
       holdOf: this.#holdsFor(request, isRecovery, log),
       isDeployment: (): boolean => this.#isStarted && this.#isClosing(),
     };
     const opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
-    const preview = previewOf(opened, this.#config, [...warnings, ...notesOf(request, this.#config)]);
+    const preview = previewOf(opened, this.#config, notesOf(request, this.#config));
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
     return new RunningReplay(replay, opened, preview);
+  }
+
+  /** For a request that meets a run of a release up to 0.7.0. If their options differ, it is refused later. */
+  async #continuingFormer(request: ReplayRequest): Promise<ReplayRequest> {
+    const [hold] = await holdsOf(this.#config, request.name);
+    const note = hold === undefined ? null : noteOf(hold.entry);
+    if (request.mode === 'replay') return asFormerRun(request, this.#config, note);
+    // The same options could also begin a run that was no rebuild.
+    return note === null || note.strict ? request : { ...request, restart: true };
   }
 
   #configFor({ isLive }: ReplayRequest, log: Logger, ended: AbortSignal): PipelineConfig {
@@ -219,14 +235,10 @@ export class Replays {
     return isLive ? withPlannedRows(config, opening) : config;
   }
 
-  /**
-   * Returns the function that creates the replay's holds, or null if it needs none. A replay through the live handler
-   * holds the live pipeline's keys. A rebuild through a named handler keeps no live event waiting, but takes holds too,
-   * so that a key has only one such rebuild at a time.
-   */
+  /** Returns the function that creates the replay's holds, or null if it needs none. */
   #holdsFor(request: ReplayRequest, isRecovery: boolean, log: Logger): UnitsRequest['holdOf'] {
-    const { isLive, dryRun, handlerName } = request;
-    if (dryRun || !(isLive || (handlerName !== '' && isRebuild(request.mode)))) return null;
+    const { isLive, dryRun } = request;
+    if (dryRun || !takesHolds(request)) return null;
     const live = isLive ? this.#live : apartFrom(this.#live);
     const timeout = Math.max(SHORTEST_WAIT, this.#config.drainTimeout);
     const options = { live, request, automatic: !isRecovery, timeout, log };
@@ -244,4 +256,16 @@ export class Replays {
       'Call definePipeline() again. An interrupted replay resumes where it stopped.',
     );
   }
+}
+
+/** The request with which the owner finishes the run that has left this note in its hold. */
+function resumed(options: ReplayRequest, config: PipelineConfig, note: HoldNote): ReplayRequest {
+  const request = note.several ? { ...options, keys: 'stored' as const } : options;
+  // This process may have started before the config got `clearsOnRebuild`.
+  if (note.remote) return { ...request, mode: 'rebuild', isClearedRemotely: true };
+  if (note.mode === undefined) return asFormerRun(request, config, note);
+  if (note.mode === 'replay') return request;
+  const rebuild = asRebuild(request, config);
+  refuseUncleared(rebuild, config);
+  return rebuild;
 }

@@ -29,7 +29,7 @@ import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
 import { LAST_REPAIR, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
-import { unpin } from './history/pin.js';
+import { release } from './replay/unfinished.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
 import { HistoryRecorder } from './history/recorder.js';
 import { Pruning } from './prune/pruning.js';
@@ -44,7 +44,7 @@ import { HorizonKeeper } from './verify/horizon-keeper.js';
 import { readBy } from './verify/lost-events.js';
 import { OnGap } from './verify/on-gap.js';
 
-export const RECOVERY: Recovery = { forRunner: (runner) => new OwnerRecovery(runner), unpin, historyMarker };
+export const RECOVERY: Recovery = { forRunner: (runner) => new OwnerRecovery(runner), release, historyMarker };
 
 /**
  * Thrown from `claim` to interrupt the opening of a source on a server whose log has not been checked. The source

@@ -134,6 +134,7 @@ export {
   type LoadedHandlers,
   type LoadHandlers,
   type ReplayStart,
+  type ReplayPlan,
   type ReplayPreview,
   type ReplayStatus,
   type ReplaySummary,

@@ -12,6 +12,7 @@ import {
   type Instance,
   type Instances,
   type Problem,
+  type HalfRebuilt,
   type ReplayHoldView,
   type StuckKey,
 } from '@strandline/pipeline';
@@ -60,6 +61,8 @@ export interface StatusReport extends Instances {
   readonly heldKeys: { readonly count: number; readonly first: readonly HeldKey[] } | null;
   /** The replays that keep live events waiting. */
   readonly replayHolds: readonly ReplayHoldView[] | null;
+  /** The keys that a rebuild may have cleared and has not finished, although it no longer holds them. */
+  readonly halfRebuilt: readonly HalfRebuilt[] | null;
   readonly unasked: readonly FailedQuery[];
   /** A sample of the keys that are stuck for a reason of their own. */
   readonly stuckKeys: readonly StuckKey[];
@@ -111,6 +114,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
         key: one.key && shortKey(one.key),
         entry: shortKey(one.entry),
       })) ?? null,
+    halfRebuilt: holds?.halfRebuilt ?? null,
     unasked: failedQueries(snapshot)
       .map((one) => withStartCause(one, snapshot.refusal))
       .map((one) => pasteable(one, pipeline)),

@@ -1,5 +1,5 @@
 import { bytesText, type Order } from '@strandline/core';
-import type { FormerOffsetView, Instances, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
+import type { FormerOffsetView, Instances, HalfRebuilt, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { FailedQuery } from './query.js';
 
@@ -10,6 +10,7 @@ interface ReportFacts extends Instances {
   readonly pausedBy: Order | null;
   readonly heldKeys: { readonly count: number } | null;
   readonly replayHolds: readonly ReplayHoldView[] | null;
+  readonly halfRebuilt: readonly HalfRebuilt[] | null;
   readonly parkedKeys: number | null;
   /** Null when there is none. */
   readonly offset: unknown;
@@ -42,6 +43,7 @@ export function storeFactsOf(
     pausedBy: pausedBy && orderText(pausedBy),
     heldKeys: heldKeys?.count ?? null,
     replayHolds: replayHolds ?? [],
+    halfRebuilt: report.halfRebuilt ?? [],
     parkedKeys,
     retained: retained === null ? undefined : `${bytesText(retained)} of it`,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,

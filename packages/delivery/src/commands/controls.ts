@@ -1,7 +1,8 @@
 import { advise, StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
 import { editControls, type Edit } from '../state/change-controls.js';
-import { entryKey, NAMED_HANDLERS, replayHolds } from '../state/replay-holds.js';
+import { withHalfRebuilt } from '../state/half-rebuilt.js';
+import { entryKey, halfRebuiltBy, NAMED_HANDLERS, replayHolds, type ReplayHold } from '../state/replay-holds.js';
 import { problemOf } from '../support/errors.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
@@ -41,7 +42,8 @@ export interface ControlClient {
    */
   hold(key: string, options?: CommandOptions): Promise<CommandResult & { readonly held: HeldKey }>;
   /**
-   * Resumes a held key. With `replay:<name>` it abandons that replay: its keys resume, and it no longer keeps rows from being pruned.
+   * Resumes a held key. With `replay:<name>` it abandons that replay: its keys resume, its progress is removed, and it no
+   * longer keeps rows from being pruned. The keys of a rebuild are then reported as half rebuilt, until they are rebuilt.
    * `was` is the hold that ended, or null.
    */
   release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }>;
@@ -63,13 +65,16 @@ export interface ControlClient {
   skip(key: string, options?: InterventionOptions): Promise<Intervention>;
 }
 
+/** As `Recovery.release`. */
+type ReleaseReplay = (replay: string, isAbandoned: (wasPinned: boolean) => boolean) => Promise<boolean>;
+
 export class ControlOperations implements ControlClient {
   readonly #context: OperationsContext;
-  readonly #unpin: (replay: string) => Promise<boolean>;
+  readonly #releaseReplay: ReleaseReplay;
 
-  constructor(context: OperationsContext, unpin: (replay: string) => Promise<boolean>) {
+  constructor(context: OperationsContext, releaseReplay: ReleaseReplay) {
     this.#context = context;
-    this.#unpin = unpin;
+    this.#releaseReplay = releaseReplay;
   }
 
   async controls(): Promise<Controls> {
@@ -135,19 +140,28 @@ export class ControlOperations implements ControlClient {
     const edit: Edit = (read) => {
       was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
       if (was !== null) return withoutHeld(read, was.key);
-      const ofReplay = replayHolds(read).filter(({ replay }) => entryKey(replay, undefined) === key);
+      const ofReplay = holdsNamed(key, read);
       const entries = new Set(ofReplay.map(({ entry }) => entry));
       was = ofReplay[0]?.entry ?? null;
       return was && { paused: read.paused, held: read.held.filter((entry) => !entries.has(entry)) };
     };
-    const result = await this.#change(edit);
+    const result = await this.#change((read) => {
+      const next = edit(read);
+      return next && { ...next, held: withHalfRebuilt(next.held, halfRebuiltBy(holdsNamed(key, read), true)) };
+    });
     const [, replay] = /^replay:([^:]+)/.exec((was as HeldKey | null)?.key ?? key) ?? [];
     if (replay === undefined) return { ...result, was };
     const { name, offsets } = this.#context;
-    if (!result.changed) await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);
+    if (!result.changed) {
+      const marks = halfRebuiltBy(holdsNamed(key, await offsets.controls.load(name + NAMED_HANDLERS)), false);
+      if (marks.length > 0) await this.#change(({ paused, held }) => ({ paused, held: withHalfRebuilt(held, marks) }));
+      await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);
+    }
+    const wasHeld = (was as HeldKey | null) !== null;
+    const isWhole = key === entryKey(replay, undefined);
     // Any keys that it still holds keep a pin of their own.
-    const wasPinned = await this.#unpin(replay);
-    return { ...result, was, changed: wasPinned || (was as HeldKey | null) !== null };
+    const wasPinned = await this.#releaseReplay(replay, (hadPin) => isWhole && (wasHeld || hadPin));
+    return { ...result, was, changed: wasPinned || wasHeld };
   }
 
   async retry(key: string, options: Pick<InterventionOptions, 'position'> = {}): Promise<Intervention> {
@@ -175,4 +189,11 @@ export class ControlOperations implements ControlClient {
     const current = runner.sessions();
     return { ...outcome, here: current.length > 0 && current.every((one) => sessions.includes(one)) };
   }
+}
+
+/** The holds of replays that releasing this name ends: one entry, or all those of one replay. */
+function holdsNamed(name: string, controls: Controls): ReplayHold[] {
+  return replayHolds(controls).filter(
+    ({ entry, replay }) => isSameKey(entry.key, name) || entryKey(replay, undefined) === name,
+  );
 }

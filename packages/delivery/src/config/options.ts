@@ -71,11 +71,11 @@ export interface ParkingOptions {
 
 /** The argument of `onReplayStart`. */
 export interface ReplayStart {
-  /** The replay's name. */
+  /** The rebuild's name. */
   readonly replay: string;
-  /** The entry of `handlers` that the replay calls; null for the pipeline's own handler and for a function. */
+  /** The entry of `handlers` that the rebuild calls; null for the pipeline's own handler and for a function. */
   readonly handler: string | null;
-  /** Whether the replay calls the pipeline's own handler, however it was chosen. */
+  /** Whether the rebuild calls the pipeline's own handler, however it was chosen. */
   readonly isLive: boolean;
   /** False if the range lacks events, or may lack some. A projection that is emptied now will lack them too. */
   readonly complete: boolean;
@@ -184,14 +184,9 @@ interface CommonOptions {
   readonly drainTimeout?: Duration;
   /**
    * Clears the projection of `start.key`, or of all keys if that is undefined. It is awaited before the first event of a
-   * rebuild or replay, and again whenever that starts over. If it throws, no event is delivered.
+   * rebuild, and again whenever that starts over. If it throws, no event is delivered. A replay never calls it.
    */
   onReplayStart?(start: ReplayStart): unknown;
-  /**
-   * What `replay` does if it would call `onReplayStart` without restoring all that the hook may clear. A rebuild always refuses.
-   * Default: `refuse`.
-   */
-  readonly onPartialReplay?: 'warn' | 'refuse';
   /** Records every event in the SQL store, for replays beyond the log and for `verify`. Default: on if the source has an outbox table. */
   readonly history?: HistoryOptions;
   /**

@@ -117,7 +117,10 @@ const schema = z
     handlers: z.record(z.string(), moduleOrFunction).default({}),
     onReplayStart: functionSchema.optional(),
     onMistake: z.enum(['warn', 'fail']).default('fail'),
-    onPartialReplay: z.enum(['warn', 'refuse']).default('refuse'),
+    // `init` has written this into configs, also into `strandline.yaml`.
+    onPartialReplay: z
+      .literal('refuse', 'is gone, because a replay never calls onReplayStart. Remove it, and use strandline rebuild to clear keys')
+      .optional(),
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),
     onGap: z.enum(['stop', 'repair']).default('stop'),

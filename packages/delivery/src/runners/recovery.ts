@@ -12,8 +12,12 @@ import type { Counters } from '../telemetry/counters.js';
 /** All that delivery needs from the package `recovery`, which it does not import. */
 export interface Recovery {
   forRunner(runner: RunnerParts): RunnerRecovery;
-  /** Ends the claim of an abandoned replay on the history. Returns whether it had one. */
-  unpin(config: PipelineConfig, replay: string): Promise<boolean>;
+  /**
+   * Ends the claim on the history of a replay whose holds were released. Returns whether it had one.
+   *
+   * @param isAbandoned is given that result. True also removes the replay's progress.
+   */
+  release(config: PipelineConfig, replay: string, isAbandoned: (wasPinned: boolean) => boolean): Promise<boolean>;
   readonly historyMarker: HistoryMarker;
 }
 
@@ -89,6 +93,6 @@ export const NO_RECOVERY: Recovery = {
     close: nothing,
     status: () => ({ prune: null, ...NO_REPAIRS }),
   }),
-  unpin: no,
+  release: no,
   historyMarker: () => Promise.resolve(() => ({})),
 };

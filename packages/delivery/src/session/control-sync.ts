@@ -3,7 +3,7 @@ import type { ClaimedTable } from '../dead-letters/table.js';
 import type { SessionContext } from '../engine/session-context.js';
 import { changeControls, withEntries, type Edit } from '../state/change-controls.js';
 import type { Rebuilt } from '../engine/recorder.js';
-import { byReplay, heldBack, replayHoldOf, replayHolds } from '../state/replay-holds.js';
+import { byReplay, heldBack, isOperatorsHold, replayHoldOf, replayHolds } from '../state/replay-holds.js';
 import { isRetryable } from '../support/errors.js';
 import { canonicalKey } from '../support/short-key.js';
 import { UNKNOWN_KEY } from '../support/undeliverable.js';
@@ -172,12 +172,12 @@ export class ControlSync {
     const wasPaused = this.current.paused !== null;
     const held = without(controls.held, this.current.held);
     const released = without(this.current.held, controls.held);
-    const isChanged = !held.every(isOperators) || !released.every(isOperators);
-    if (!released.every(isOperators)) await this.#parts.rebuilt?.load();
+    const isChanged = held.some(isReplays) || released.some(isReplays);
+    if (released.some(isReplays)) await this.#parts.rebuilt?.load();
     if (this.#closed) return;
     this.#apply(controls);
     if (isChanged) this.#quickPolls = QUICK_POLLS.count;
-    if (!held.every(isOperators)) {
+    if (held.some(isReplays)) {
       this.replayHoldsAdded += 1;
       // Not at once: most running handlers end meanwhile, and the replay need not wait for a second report.
       setTimeout(() => this.#parts.onReplayHold?.(), QUICK_POLLS.interval).unref();
@@ -188,14 +188,14 @@ export class ControlSync {
     }
     for (const [{ replay }] of byReplay(replayHolds({ held: released })))
       log.info({ replay }, 'Live events no longer wait for a replay.');
-    for (const { key, by, note } of held.filter(isOperators)) {
+    for (const { key, by, note } of held.filter(isOperatorsHold)) {
       happenings.add(key, { what: 'held', by, note });
       log.info(
         { key, by, note },
         'an operator is holding this key; its events wait, and other keys continue',
       );
     }
-    for (const { key } of released.filter(isOperators)) {
+    for (const { key } of released.filter(isOperatorsHold)) {
       happenings.add(key, { what: 'released' });
       log.info({ key }, 'an operator released this key');
     }
@@ -233,8 +233,8 @@ export class ControlSync {
   }
 }
 
-function isOperators(entry: HeldKey): boolean {
-  return replayHoldOf(entry) === null;
+function isReplays(entry: HeldKey): boolean {
+  return replayHoldOf(entry) !== null;
 }
 
 function without(all: readonly HeldKey[], others: readonly HeldKey[]): HeldKey[] {

@@ -1,4 +1,6 @@
 import type { Controls, HeldKey } from '@strandline/core';
+import { z } from 'zod';
+import { halfRebuiltOf, type HalfRebuilt } from './half-rebuilt.js';
 
 /**
  * A replay through the live handler keeps live events waiting with an entry among the held keys: `replay:<name>` for all
@@ -35,6 +37,41 @@ export function replayHolds({ held }: Pick<Controls, 'held'>): readonly ReplayHo
   return held.flatMap((entry) => replayHoldOf(entry) ?? []);
 }
 
+/** The fields of a hold's note that say whether its rebuild may have cleared the key. A hold joins the queue before that. */
+const clearingSchema = z.object({
+  strict: z.literal(true),
+  queued: z.literal(true),
+  from: z.literal('earliest'),
+  handler: z.string().optional(),
+});
+
+/**
+ * The keys that would be half rebuilt if these holds were released.
+ *
+ * @param areLive the holds are the live pipeline's. Their handler is then the live one, even if it has a name too.
+ */
+export function halfRebuiltBy(
+  holds: readonly ReplayHold[],
+  areLive: boolean,
+): Pick<HalfRebuilt, 'key' | 'handler'>[] {
+  return holds.flatMap(({ entry, key = null }) => {
+    const { data } = clearingSchema.safeParse(jsonOf(entry.note));
+    return data === undefined ? [] : [{ key, handler: areLive ? null : (data.handler ?? null) }];
+  });
+}
+
+function jsonOf(note: string): unknown {
+  try {
+    return JSON.parse(note);
+  } catch {
+    return null;
+  }
+}
+
+export function isOperatorsHold(entry: HeldKey): boolean {
+  return replayHoldOf(entry) === null && halfRebuiltOf(entry) === null;
+}
+
 /** The holds of each replay. One that replays several keys has thousands. */
 export function byReplay<Hold extends { readonly replay: string }>(
   holds: readonly Hold[],
@@ -58,13 +95,15 @@ export interface ReplayHoldView {
   readonly stopped?: true;
 }
 
-/** Separates the keys that operators hold from the holds of replays, which are stored among them. */
+/** Separates the keys that operators hold from the holds of replays and the half-rebuilt keys, which are stored among them. */
 export function splitHolds(held: readonly HeldKey[]): {
   readonly operators: readonly HeldKey[];
   readonly replays: readonly ReplayHoldView[];
+  readonly halfRebuilt: readonly HalfRebuilt[];
 } {
   return {
-    operators: held.filter((entry) => replayHoldOf(entry) === null),
+    operators: held.filter(isOperatorsHold),
+    halfRebuilt: held.flatMap((entry) => halfRebuiltOf(entry) ?? []),
     replays: replayHolds({ held }).map(({ replay, key = null, entry }) => ({
       replay,
       key,
@@ -80,7 +119,7 @@ export function heldBack({ paused, held }: Controls): {
   readonly all: boolean;
   readonly keys: ReadonlySet<string>;
 } {
-  const keys = held.map((entry) => (replayHoldOf(entry) ?? entry).key);
+  const keys = held.filter((entry) => halfRebuiltOf(entry) === null).map((entry) => (replayHoldOf(entry) ?? entry).key);
   return {
     all: paused !== null || keys.includes(undefined),
     keys: new Set(keys.filter((key) => key !== undefined)),

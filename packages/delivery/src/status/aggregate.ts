@@ -89,7 +89,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     hot: largest(known(all, 'hot').flat(), 'events'),
     parkedKeys: all.flatMap(({ parkedKeys }) => parkedKeys).slice(0, LISTED_KEYS),
     fullKeys: all.flatMap(({ fullKeys }) => fullKeys).slice(0, LISTED_KEYS),
-    ...firstOf(all, ['sqlStoreUnwritable', 'storeHazard', 'loginRefused', 'inboxUnavailable']),
+    ...firstOf(all, ['sqlStoreUnwritable', 'storeHazard', 'loginRefused', 'inboxUnavailable', 'halfRebuilt']),
     partial: all.some(({ partial }) => partial),
     ...recoveryFields(all),
     prune: known(all, 'prune')[0] ?? null,

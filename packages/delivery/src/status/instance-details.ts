@@ -111,6 +111,8 @@ const detailsSchema = z.object({
   loginRefused: z
     .object({ causeCode: text, remedy: text, commands: commandsSchema.exactOptional() })
     .optional(),
+  /** Some keys may be half rebuilt, although no rebuild holds them. */
+  halfRebuilt: z.literal(true).optional(),
   /** An inbox defers its events, because it cannot use its database. */
   inboxUnavailable: z.literal(true).optional(),
   /** No call has had another outcome since the destination asked all keys to wait. */

@@ -1,3 +1,4 @@
+import { halfRebuiltOf } from '../state/half-rebuilt.js';
 import { cut, shortError, type HeldBack } from '@strandline/core';
 import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
 import type { RunningCall } from '../engine/in-flight.js';
@@ -124,6 +125,7 @@ export class Observer {
         ...(failureRemedy && 'remedy' in wholeRemedy(failureRemedy, MAX_REMEDY) && { failureRemedy }),
         ...(hazard && { hazard }),
       },
+      ...(session.controls?.current.held.some(halfRebuiltOf) === true && { halfRebuilt: true }),
       ...(gate.awaitsInbox && { inboxUnavailable: true }),
       ...(gate.wasThrottled && { throttled: true }),
       ...(outageError && { outageError }),

@@ -7,6 +7,7 @@ import {
   type Remedy,
   type StrandlineError,
 } from '@strandline/core';
+import type { HalfRebuilt } from '../state/half-rebuilt.js';
 import { byReplay, entryKey } from '../state/replay-holds.js';
 import { releaseCommand } from '../support/key-commands.js';
 import { groupProblems } from './group-problems.js';
@@ -23,6 +24,7 @@ import {
   SQL_STORE,
   type Problem,
 } from '../support/problem-codes.js';
+import { halfRebuiltProblems } from './half-rebuilt.js';
 import { count, problem, span, type Found, type Overrides } from './problem-text.js';
 import { retainedLogProblems } from './retained-log.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
@@ -56,6 +58,7 @@ export interface StoreFacts {
     readonly entry: string;
     readonly at: string;
   }[];
+  readonly halfRebuilt?: readonly HalfRebuilt[];
   readonly parkedKeys: number | null;
   /** The size of the log that the server retains, such as `1.2 GB`. */
   readonly retained?: string | undefined;
@@ -451,15 +454,16 @@ function* keyProblems({ details, stores }: ProblemFacts): Generator<Problem> {
       'PAUSED',
       pausedBy === null ? 'an operator has paused the pipeline' : `the pipeline was paused ${pausedBy}`,
     );
-  for (const [{ replay, key, entry, at }, ...others] of byReplay(replayHolds)) {
+  for (const [{ replay, key, at }, ...others] of byReplay(replayHolds)) {
     const keys =
       others.length > 0 ? count(others.length + 1, 'key') : key === null ? 'all keys' : `key ${key}`;
     const message = `the replay ${replay} has held ${keys} since ${at}: live events wait until it has finished`;
-    const release = releaseCommand(others.length > 0 ? entryKey(replay, undefined) : entry);
+    const release = releaseCommand(entryKey(replay, undefined));
     yield problem('REPLAY_HOLD', message, { action: startOrAbandon(advise`run ${release}`, false) });
   }
   if (stores === undefined && details?.paused === 'replay')
     yield problem('REPLAY_HOLD', 'a replay holds all keys: live events wait until it has finished');
+  yield* halfRebuiltProblems(stores?.halfRebuilt, details);
   const held = stores?.heldKeys ?? (details === null ? 0 : details.held + details.heldReleased);
   if (held > 0)
     yield problem('KEYS_HELD', `${count(held, 'key')} held: held events wait until they are released`);

@@ -109,6 +109,8 @@ export type PipelineErrorCode =
    * the route, choose another range, or use `strandline rebuild`, as the message says.
    */
   | 'REPLAY_INCOMPLETE'
+  /** A replay clears nothing, so this one would apply events twice, out of order, or not at all. Run the rebuild that the message names. */
+  | 'REPLAY_REFUSED'
   /** The pipeline lacks the history, an outbox table or a usable offset. The message says what to add. */
   | 'VERIFY_UNAVAILABLE'
   /** A repair would discard a log, or may deliver rows twice or out of order. Read the `risks`, and pass a `review` function. */
@@ -127,8 +129,8 @@ export type PipelineErrorCode =
   /** The range ends before it begins, past the end of the log, or inside a snapshot. Correct `--from` and `--to`. */
   | 'REPLAY_RANGE'
   /**
-   * An interrupted replay has this name and other options, or its keys were released. Repeat the original request, use another
-   * `--as`, or pass `--restart`.
+   * An unfinished replay or rebuild has this name and other options, or its keys were released. Finish it, abandon it, or use another
+   * `--as`, as the message says.
    */
   | 'REPLAY_UNFINISHED'
   /** The name belongs to a pipeline's offset. Choose another name with `--as`. */

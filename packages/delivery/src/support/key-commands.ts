@@ -1,11 +1,19 @@
 import { strandline, type Remedy } from '@strandline/core';
 import { printableKey } from './short-key.js';
 
-// In both commands, a key such as --version must not be taken for an option.
+// In these commands, a key such as --version must not be taken for an option.
 
 /** @param key a key, or the entry of a replay's hold */
 export function releaseCommand(key: string): Remedy {
   return strandline('keys', 'release', ...(key.startsWith('-') ? ['--'] : []), printableKey(key));
+}
+
+/** @param keys none for all keys */
+export function rebuildCommand(keys: readonly string[], handler: string | null): Remedy {
+  const ofKeys = keys.flatMap((key) =>
+    key.startsWith('-') ? [`--key=${printableKey(key)}`] : ['--key', printableKey(key)],
+  );
+  return strandline('rebuild', ...ofKeys, ...(handler === null ? [] : ['--handler', handler]));
 }
 
 export function deadLettersCommand(action: 'retry' | 'skip' | 'discard', key: string): Remedy {

@@ -174,6 +174,11 @@ export const PROBLEMS = {
     'A replay holds live events. Health reports the hold of a single key as `KEYS_HELD`.',
     advise`If it has stopped, start it again. For its hold and how to abandon it, see ${KEYS_LIST}`,
   ],
+  KEYS_HALF_REBUILT: [
+    'warning',
+    'A rebuild may have cleared keys that it has not finished, because it was abandoned or `onReplayStart` failed.',
+    advise`Rebuild them. To find them, see ${KEYS_LIST}`,
+  ],
   CATCHING_UP: [
     'warning',
     'A pipeline with `startFrom` has not caught up yet.',

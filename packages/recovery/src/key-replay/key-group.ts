@@ -8,10 +8,10 @@ import { HandlerWork } from '../replay/work/handler-work.js';
 import { Handover, selectionOf } from '../replay/handover/handover.js';
 import type { LiveHold } from '../replay/holds/live-hold.js';
 import type { EventSelection } from '../replay/reading/log-slice.js';
-import { clearsKeys, isStrict } from '../replay/request/mode.js';
 import type { OpenReplayRequest } from '../replay/reading/open-replay.js';
 import { announceHolds, keysHeldIn } from '../replay/holds/operator-holds.js';
 import { obeysHolds } from '../replay/request/options.js';
+import { clearsKeys } from '../replay/request/plan.js';
 import type { ReplayRange } from '../replay/request/range.js';
 import { RefusedEvents } from '../replay/handover/refused-events.js';
 import { ReplayStream } from '../replay/reading/replay-stream.js';
@@ -49,7 +49,7 @@ export interface KeyGroupOptions extends OpenReplayRequest {
  * Replays one group of keys in one session, and releases each key as soon as it is finished.
  *
  * A key whose events are not all available is reported and left alone, unless the request allows incomplete keys. A
- * strict replay makes an exception for an inherited key, which an earlier attempt has left held. Suppose that the
+ * rebuild makes an exception for an inherited key, which an earlier attempt has left held. Suppose that the
  * attempt cleared the key a and crashed, and a row of a was deleted since. Releasing a would let live events run on a
  * half-built projection. So a stays held, and the replay fails once the group's other keys are finished.
  */
@@ -61,7 +61,7 @@ export class KeyGroup implements Unit {
   handover: Handover | null = null;
   readonly #options: KeyGroupOptions;
   readonly #wanted: Set<string>;
-  /** Keys that may be half rebuilt, and cannot be finished. A strict replay keeps them held, and fails after the others. */
+  /** Keys that may be half rebuilt, and cannot be finished. A rebuild keeps them held, and fails after the others. */
   readonly #stuck = new Map<string, Error>();
   /** Keys that have an event in the range. */
   readonly #seen = new Set<string>();
@@ -100,7 +100,7 @@ export class KeyGroup implements Unit {
     this.#until = until;
     try {
       await this.#leaveOut(opened);
-      if (clearsKeys(request.mode) && this.#wanted.size > 0) await hold?.begin();
+      if (clearsKeys(request) && this.#wanted.size > 0) await hold?.begin();
       this.handover = await Handover.open({ ...this.#options, reader, until });
       if (this.handover !== null) await this.#checkRoutes(until);
       const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
@@ -124,13 +124,14 @@ export class KeyGroup implements Unit {
     const { config, request, plan, ranges, keys, inherited } = this.#options;
     const held = obeysHolds(request) ? (await keysHeldIn(config)).filter((key) => this.#wanted.has(key)) : [];
     // A key that may be half rebuilt has to be finished, however long it waits.
-    const refused = new Set(held.filter((key) => request.mode === 'strict rebuild' && !inherited.has(key)));
-    if (!isStrict(request.mode) && !request.dryRun) announceHolds(this.#options, held);
+    const refused = new Set(held.filter((key) => request.mode === 'rebuild' && !inherited.has(key)));
+    if (request.mode === 'replay' && !request.dryRun) announceHolds(this.#options, held);
     for (const key of keys) {
       // An earlier attempt reported this key as incomplete and left it alone, but ended before it could release the
       // key.
       if (plan.incomplete.has(key) && !request.allowIncomplete) {
         this.#wanted.delete(key);
+        plan.untouched.add(key);
         continue;
       }
       const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
@@ -163,7 +164,7 @@ export class KeyGroup implements Unit {
   #report(key: string, reason: string, isLeftOut: boolean): void {
     const { request, plan, inherited } = this.#options;
     if (isLeftOut) this.#wanted.delete(key);
-    if (isLeftOut && inherited.has(key) && isStrict(request.mode)) {
+    if (isLeftOut && inherited.has(key) && request.mode === 'rebuild') {
       const { problem, advice } = splitAdvice(reason, { replay: request.name, key });
       const giveUp = request.isLive
         ? advise`run ${releaseOf(request.name)}.`
@@ -172,7 +173,7 @@ export class KeyGroup implements Unit {
         key,
         new PipelineError(
           'REPLAY_INCOMPLETE',
-          `The replay ${request.name} cannot finish one of its keys, which stays held. ${problem} ${HALF_REBUILT}`,
+          `The rebuild ${request.name} cannot finish one of its keys, which stays held. ${problem} ${HALF_REBUILT}`,
           joined([
             advise`Restore what the key lacks, and repeat this command with --restart. To leave the unfinished keys as they are, ${giveUp}`,
             advice,
@@ -180,7 +181,8 @@ export class KeyGroup implements Unit {
           { key },
         ),
       );
-    } else plan.report(key, isLeftOut && inherited.has(key) ? `${reason} ${HALF_REBUILT}` : reason);
+    } else if (isLeftOut) plan.leaveOut(key, reason);
+    else plan.report(key, reason);
   }
 
   #selection(reader: GroupRange['reader']): EventSelection {
@@ -267,19 +269,21 @@ export class KeyGroup implements Unit {
 
   /**
    * Finishes the keys for which no handler was called. If the filter has dropped all events of a key, the start hook
-   * still runs, because the key's projection must end up empty.
+   * still runs, because the key's projection must end up empty. So it does for a key that is known to have lost all its
+   * events, if the request allows that.
    */
   async #finishRest(): Promise<void> {
     const { request, plan, hold } = this.#options;
     for (const key of plan.pending) {
       if (this.#stuck.has(key)) continue;
-      if (this.#seen.has(key) && !request.dryRun) {
+      const hasEvents = this.#seen.has(key) || (this.#wanted.has(key) && plan.incomplete.has(key));
+      if (hasEvents && !request.dryRun) {
         if (this.#stopping.signal.aborted || !(await (hold?.keyEnded(key) ?? true))) return;
         await this.starts.begin([key]);
         if (!this.starts.isIntact(key)) continue;
       }
-      if (!this.#seen.has(key) && request.from === 'earliest')
-        plan.report(key, key === key.trim() ? NO_EVENTS : HAS_SPACES);
+      if (!hasEvents && request.from === 'earliest')
+        plan.leaveOut(key, key === key.trim() ? NO_EVENTS : HAS_SPACES);
       this.#finish(key);
     }
   }

@@ -10,7 +10,6 @@ import {
 } from '@strandline/delivery';
 import type { Timeline } from '../history/timeline.js';
 import { isMissing, noTable, rowError, sentenceOf } from '../replay/report/incomplete.js';
-import { isStrict } from '../replay/request/mode.js';
 import type { OpenReplayRequest } from '../replay/reading/open-replay.js';
 import { isEvent, referencesAt } from '../replay/reading/range-start.js';
 import { openPinned, refuseDuringRepair } from '../replay/reading/recorded-log.js';
@@ -38,7 +37,7 @@ export interface GroupRange {
 export class KeyRanges {
   tableOrder: string | null = null;
   /**
-   * Sentences about doubts: events may be missing, but nothing proves it. A strict replay reports them through
+   * Sentences about doubts: events may be missing, but nothing proves it. A rebuild reports them through
    * `problemOf` instead.
    */
   omissions: readonly string[] = [];
@@ -71,7 +70,7 @@ export class KeyRanges {
     const outbox = !isOrigin || fromTable ? await openOutbox(this.#replay) : null;
     if (fromTable && outbox === null) throw noTable();
     try {
-      const range = { after, isOrigin, outbox, fromTable, isStrict: isStrict(mode), keys, keptUntil: until };
+      const range = { after, isOrigin, outbox, fromTable, isStrict: mode === 'rebuild', keys, keptUntil: until };
       const older = await judgeOlderEvents(timeline, range);
       await older.rows?.join.close();
       const { omissions } = await coverage(timeline, { after, until }, at.kind === 'older row');
@@ -81,7 +80,7 @@ export class KeyRanges {
         for (const one of this.#omissionsOf(key)) if (!isMissing(one, mode)) doubts.set(one.cause, one);
       this.omissions = [...doubts.values()].map(sentenceOf);
       this.#olderIds = older.rows?.ofKeys ?? this.#olderIds;
-      if (fromTable && older.rows !== null && (!isStrict(mode) || older.rows.count > 0))
+      if (fromTable && older.rows !== null && (mode === 'replay' || older.rows.count > 0))
         this.tableOrder = outbox?.order ?? null;
     } finally {
       await outbox?.close();
@@ -96,7 +95,7 @@ export class KeyRanges {
     if (known.every(({ cause }) => cause === 'rows left out')) return HAS_OLDER_ROWS;
     return [
       ...known.map(sentenceOf),
-      ...(isStrict(mode) && !allowIncomplete ? [lastResort(name).remedy] : []),
+      ...(mode === 'rebuild' && !allowIncomplete ? [lastResort(name).remedy] : []),
     ].join(' ');
   }
 

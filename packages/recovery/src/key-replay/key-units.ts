@@ -2,8 +2,10 @@ import type { Offset, Position, OperationCheckpoints } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import { v7 as uuidv7 } from 'uuid';
 import { pinWhileUnfinished } from '../history/pin.js';
+import { unmarkRebuilt } from '../replay/holds/half-rebuilt.js';
 import { forgetOffset, taken } from '../replay/reading/open-replay.js';
-import { withRange } from '../replay/request/range.js';
+import type { ReplayPlan } from '../replay/request/plan.js';
+import { storedMode, withRange } from '../replay/request/range.js';
 import type { IncompleteKey, KeyCounts } from '../replay/report/replay.js';
 import type { Units, UnitsRequest } from '../replay/unit-loop.js';
 import { nextGroupSize } from './group-size.js';
@@ -27,6 +29,8 @@ interface KeyUnitsOptions extends UnitsRequest, Pick<KeyGroupOptions, 'inherited
 export class KeyUnits implements Units {
   readonly start: Position;
   readonly #options: KeyUnitsOptions;
+  /** The keys that earlier attempts have not finished. */
+  readonly #remaining: ReadonlySet<string>;
   #group: KeyGroup | null = null;
   #size = 0;
   #begunAt: number | null = null;
@@ -35,6 +39,7 @@ export class KeyUnits implements Units {
 
   constructor(options: KeyUnitsOptions) {
     this.#options = options;
+    this.#remaining = options.plan.remaining();
     this.start = options.plan.settings.start.after;
   }
 
@@ -119,6 +124,19 @@ export class KeyUnits implements Units {
     return this.#options.plan.isDone && this.#isSaved;
   }
 
+  get keys(): readonly string[] {
+    return this.#options.plan.keys;
+  }
+
+  covered(): Pick<ReplayPlan, 'keys' | 'leftOut' | 'omissions'> {
+    const { untouched, incomplete, settings } = this.#options.plan;
+    return {
+      keys: [...this.#remaining].filter((key) => !untouched.has(key)),
+      leftOut: [...untouched].flatMap((key) => incomplete.get(key) ?? []),
+      omissions: settings.omissions,
+    };
+  }
+
   get keyCounts(): KeyCounts {
     const { keys, incomplete, finished, pending } = this.#options.plan;
     const reported = incomplete.size - [...pending].filter((key) => incomplete.has(key)).length;
@@ -139,9 +157,9 @@ export class KeyUnits implements Units {
    */
   #isLeftOut(key: string): boolean {
     const { plan, ranges, request, inherited } = this.#options;
-    const problem = ranges.problemOf(key);
-    if (problem === null || request.allowIncomplete || inherited.has(key)) return false;
-    plan.report(key, problem);
+    const problem = request.allowIncomplete || inherited.has(key) ? null : ranges.problemOf(key);
+    if (problem !== null) plan.leaveOut(key, problem);
+    if (!plan.untouched.has(key)) return false;
     plan.finish(key);
     return true;
   }
@@ -165,6 +183,9 @@ export class KeyUnits implements Units {
         'Run the same replay again. It starts over.',
       );
     await this.#group?.handover?.save((key) => !plan.pending.has(key));
+    const starts = this.#group?.starts;
+    if (starts !== undefined)
+      await unmarkRebuilt(config, request, (key) => key !== null && starts.isIntact(key) && !plan.pending.has(key));
     await plan.save();
     this.#isSaved = true;
   };
@@ -172,7 +193,7 @@ export class KeyUnits implements Units {
   readonly #claim: KeyGroupOptions['claim'] = async ({ watermark, identity }, until) => {
     const { config, request, plan } = this.#options;
     const { asked, server } = plan.settings;
-    const range = { asked, server, after: watermark, until, before: null, run: uuidv7() };
+    const range = { asked, server, after: watermark, until, before: null, run: uuidv7(), mode: storedMode(request) };
     const seed = { identity: withRange(identity, range), watermark };
     const saved = await this.#loadOwnOffset();
     if (

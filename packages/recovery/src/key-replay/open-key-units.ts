@@ -2,17 +2,17 @@ import { PipelineError } from '@strandline/delivery';
 import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
-import { keysLeftHeld } from '../replay/holds/hold-store.js';
 import { inSnapshotError } from '../replay/report/incomplete.js';
-import { isStrict } from '../replay/request/mode.js';
+import { takesHolds } from '../replay/request/options.js';
+import { planChanged, type ReplayPlan } from '../replay/request/plan.js';
 import { tableStart } from '../replay/reading/recorded-log.js';
+import { keysLeftHeld } from '../replay/unfinished.js';
 import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
 import { KeyRanges } from './key-ranges.js';
 import { KeyUnits } from './key-units.js';
 import { NameLock } from './name-lock.js';
 import { openPlan } from './open-plan.js';
-
-const ABANDONED = 'Its handler failed, and an operator released it before it was rebuilt. Rebuild it again.';
+import type { KeyPlan } from './plan.js';
 
 /** Opens a replay of several keys. Its units must be closed. */
 export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
@@ -22,15 +22,16 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
   if (history === undefined || lists === undefined)
     throw new PipelineError(
       'REPLAY_CONFIG',
-      'A replay of several keys needs the history of a Postgres, MySQL or MariaDB source.',
-      'Replay one key at a time with key (--key).',
+      `A ${request.mode} of several keys needs the history of a Postgres, MySQL or MariaDB source.`,
+      'Take one key at a time with key (--key).',
     );
-  const holdsLiveEvents = request.isLive && !request.dryRun;
-  // A strict replay through a named handler stops no live events, but its holds still show which keys are half rebuilt.
-  const inherits = holdsLiveEvents || (isStrict(request.mode) && replay.holdOf !== null);
-  const lock = inherits ? new NameLock(replay) : null;
-  const inherited = lock ? await inheritedKeys(replay, lock) : new Set<string>();
-  const epoch = inherits ? ((await config.offsets.load(request.name))?.epoch ?? 0) : null;
+  // A rebuild through a named handler stops no live events, but its holds still show which keys are half rebuilt.
+  const lock = replay.holdOf === null ? null : new NameLock(replay);
+  await lock?.free();
+  const heldKeys = (covers: (key: string) => boolean): Promise<Set<string>> =>
+    keysLeftHeld(config, request, (key) => key !== undefined && covers(key));
+  const held = takesHolds(request) ? await heldKeys(() => true) : new Set<string>();
+  const epoch = lock === null ? null : ((await config.offsets.load(request.name))?.epoch ?? 0);
   const pin = new Pin(history, config.name, request.name, log);
   const release = (): Promise<void> => pin.release();
   try {
@@ -40,13 +41,18 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     const timeline = await Timeline.read({ ...config, history, opening }, state);
     if (timeline.steps.length === 0)
       throw timeline.offset === null ? neverRan(config.name) : inSnapshotError();
-    const plan = await openPlan(replay, timeline, lists);
-    for (const key of holdsLiveEvents ? plan.failed : []) {
-      if (inherited.has(key)) continue;
-      plan.report(key, ABANDONED);
-      plan.finish(key);
+    const plan = await openPlan(replay, timeline, lists, held);
+    if (plan.isDraft && request.keys !== 'stored' && held.size > 0) {
+      const listed = new Set(plan.keys);
+      await heldKeys((key) => listed.has(key));
+      plan.take(held.size);
     }
-    plan.include(inherited);
+    // An operator has released these keys, so that the others can go on. They are still half rebuilt, and come last.
+    for (const key of lock === null ? [] : plan.failed) if (!held.has(key)) plan.defer(key);
+    plan.include(held);
+    if (request.plan !== undefined) keepTo(request.plan, plan, held);
+    // A dry run reports a key that cannot be finished, and does not fail for it.
+    const inherited = lock === null ? new Set<string>() : held;
     // Find the start again, because entries may have expired since the plan was made. With the old start, their events
     // would be read twice: from the table and from the log.
     const first = request.fromTable ? await tableStart(timeline) : null;
@@ -79,9 +85,17 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
   }
 }
 
-async function inheritedKeys({ live, request }: UnitsRequest, lock: NameLock): Promise<Set<string>> {
-  await lock.free();
-  return keysLeftHeld(live, request, (key) => key !== undefined);
+/** Leaves out the keys that the operator was told would be left out. Throws `PLAN_CHANGED` for a key that was not shown. */
+function keepTo(shown: ReplayPlan, plan: KeyPlan, held: ReadonlySet<string>): void {
+  const covered = new Set(shown.keys);
+  const reasons = new Map(shown.leftOut.map(({ key, reason }) => [key, reason]));
+  for (const key of plan.remaining()) {
+    if (covered.has(key)) continue;
+    const reason = reasons.get(key);
+    if (reason === undefined) throw planChanged('The unfinished run has further keys by now.');
+    // A held key may be half rebuilt. Its group keeps it held if it is still incomplete.
+    if (!held.has(key)) plan.leaveOut(key, reason);
+  }
 }
 
 function neverRan(pipeline: string): Error {

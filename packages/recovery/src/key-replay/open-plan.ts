@@ -4,29 +4,35 @@ import type { Timeline } from '../history/timeline.js';
 import { Omissions } from '../replay/report/incomplete.js';
 import type { OpenReplayRequest } from '../replay/reading/open-replay.js';
 import type { LogTarget } from '../replay/request/options.js';
-import { rangeOf, savedRange } from '../replay/request/range.js';
+import { savedRange } from '../replay/request/range.js';
+import { unfinishedError } from '../replay/unfinished.js';
 import { startIn, tableStart } from '../replay/reading/recorded-log.js';
 import type { FirstPosition } from '../replay/reading/replay-start.js';
 import { resolveRange } from '../replay/reading/requested-range.js';
 import { resolveTarget, startOf, targetText } from '../replay/request/targets.js';
 import { backlogAt } from './backlog.js';
 import { changedKeys, type ChangePoint } from './changed-keys.js';
-import { digestOf, KeyPlan } from './plan.js';
+import { digestOf, KeyPlan, type PlanSettings } from './plan.js';
 
 /** The list is kept in memory. */
 const MAX_KEYS = 1_000_000;
 
 const LIST_LOST = 'The list of keys is lost, so only the held keys are replayed.';
 
-/** Loads the plan of an unfinished replay of several keys, or drafts a new one. It writes nothing. Throws the `REPLAY_…` errors. */
+/**
+ * Loads the plan of an unfinished replay of several keys, or drafts a new one. It writes nothing. Throws the `REPLAY_…` errors.
+ *
+ * @param held the keys that an earlier attempt has left held. They come first in a draft.
+ */
 export async function openPlan(
   replay: OpenReplayRequest,
   timeline: Timeline,
   lists: IdListStore,
+  held: ReadonlySet<string>,
 ): Promise<KeyPlan> {
   const { config, request, log } = replay;
   const name = { lists, pipeline: config.name, replay: request.name };
-  const saved = request.dryRun ? null : await config.offsets.load(request.name);
+  const saved = await config.offsets.load(request.name);
   // Checked even for a restart, because the offset may belong to a pipeline.
   const range = saved && savedRange(saved, request.name);
   const isStored = request.keys === 'stored';
@@ -36,7 +42,10 @@ export async function openPlan(
   // attempt of version 0.5.0.
   const stored = range === null || found?.settings.asked === range.asked ? found : null;
   const asked = isStored && stored !== null ? stored.settings.asked : await askedText(replay);
-  if (saved !== null && resumes && !isStored) rangeOf(saved, request, asked);
+  if (range !== null && resumes && !isStored && range.asked !== asked)
+    throw await unfinishedError(config, request, saved);
+  const draft = (keys: readonly string[], settings: PlanSettings): KeyPlan =>
+    KeyPlan.draft(name, [...keys.filter((key) => held.has(key)), ...keys.filter((key) => !held.has(key))], settings);
   const server = await checkpointsOf(config)?.server?.();
   if (stored?.settings.asked === asked) {
     if (stored.settings.server === server) return stored;
@@ -44,7 +53,7 @@ export async function openPlan(
       {},
       'The SQL store has failed over or restarted, and may lack effects of this replay; starting it over.',
     );
-    return KeyPlan.draft(name, stored.keys, { ...stored.settings, server });
+    return draft(stored.keys, { ...stored.settings, server });
   }
   const omissions = new Omissions(request, request.allowIncomplete);
   const keys = await listKeys(replay, timeline, lists, omissions);
@@ -52,7 +61,7 @@ export async function openPlan(
   if (doubt !== undefined) omissions.sentences.push(doubt);
   const start = { after, identity: timeline.state.identity };
   const settings = { asked, start, isOrigin, server, omissions: omissions.sentences };
-  return KeyPlan.draft({ ...name, lists: request.dryRun ? null : lists }, keys, settings);
+  return draft(keys, settings);
 }
 
 /** The request in a canonical form. It contains no key, only a digest of the list, because it is saved in the offset store. */
@@ -87,6 +96,12 @@ async function listKeys(
     from: startOf(await resolveTarget(since, config), timeline.state),
     backlog: await backlogAt(since, config, lists),
   });
+  const { plan } = request;
+  // A plan fixes the keys, whatever has changed since.
+  if (plan !== undefined && 'since' in keys) {
+    omissions.sentences.push(...plan.omissions);
+    return [...new Set([...(plan.keys ?? []), ...plan.leftOut.map(({ key }) => key)])];
+  }
   const pages = 'since' in keys ? changedKeys(timeline, await point(keys.since), omissions) : [keys];
   const distinct = new Set<string>();
   for await (const page of pages) {

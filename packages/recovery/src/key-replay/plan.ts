@@ -15,9 +15,9 @@ export type PlanSettings = Pick<Note, 'asked' | 'start' | 'isOrigin' | 'omission
 
 const NOT_BEGUN = { next: 0, pending: [], failed: [], reportPages: 0 };
 
-/** Where a plan is stored. A dry run has no store. */
+/** Where a plan is stored. */
 export interface PlanName {
-  readonly lists: IdListStore | null;
+  readonly lists: IdListStore;
   readonly pipeline: string;
   readonly replay: string;
 }
@@ -39,7 +39,11 @@ export class KeyPlan {
   readonly pending: Set<string>;
   /** The pending keys whose handler has failed. */
   readonly failed: Set<string>;
+  /** Keys that this attempt has reported and left as they are. */
+  readonly untouched = new Set<string>();
   isDraft = false;
+  /** Failed keys that are tried after all others. They are stored as pending. */
+  readonly #deferred = new Set<string>();
   readonly #keys: ListOf<typeof KEY_PLAN>;
   readonly #findings: ListOf<typeof KEY_FINDINGS>;
   #note: Note;
@@ -55,7 +59,7 @@ export class KeyPlan {
   }
 
   /** Null if there is none, or only a part of one. */
-  static async load(name: PlanName & { readonly lists: IdListStore }): Promise<KeyPlan | null> {
+  static async load(name: PlanName): Promise<KeyPlan | null> {
     const list = new PagedList(name.lists, name.pipeline, KEY_PLAN, name.replay);
     const note = await list.readNote();
     if (note === null) return null;
@@ -71,8 +75,8 @@ export class KeyPlan {
 
   private constructor({ lists, pipeline, replay }: PlanName, keys: readonly string[], note: Note) {
     const { asked, start, isOrigin, omissions, server } = note;
-    this.#keys = new PagedList(lists ?? undefined, pipeline, KEY_PLAN, replay);
-    this.#findings = new PagedList(lists ?? undefined, pipeline, KEY_FINDINGS, replay);
+    this.#keys = new PagedList(lists, pipeline, KEY_PLAN, replay);
+    this.#findings = new PagedList(lists, pipeline, KEY_FINDINGS, replay);
     this.#note = note;
     this.#next = note.next;
     this.keys = keys;
@@ -82,17 +86,17 @@ export class KeyPlan {
   }
 
   get isDone(): boolean {
-    return this.#next >= this.keys.length && this.pending.size === 0;
+    return this.#next >= this.keys.length && this.pending.size + this.#deferred.size === 0;
   }
 
   /** Keys that are replayed or known to be incomplete. */
   get finished(): number {
-    return Math.max(0, this.#next - this.pending.size);
+    return Math.max(0, this.#next - this.pending.size - this.#deferred.size);
   }
 
   /** The keys that are pending or not taken yet. */
   remaining(): Set<string> {
-    return new Set([...this.pending, ...this.keys.slice(this.#next)]);
+    return new Set([...this.pending, ...this.#deferred, ...this.keys.slice(this.#next)]);
   }
 
   /** Makes keys pending out of turn. */
@@ -100,9 +104,17 @@ export class KeyPlan {
     for (const key of keys) this.pending.add(key);
   }
 
+  /** Lets the other keys go first. */
+  defer(key: string): void {
+    if (this.pending.delete(key)) this.#deferred.add(key);
+  }
+
   /** Makes up to `size` further keys pending, unless some still are. Returns the pending keys. */
   take(size: number): string[] {
-    if (this.pending.size === 0) {
+    if (this.pending.size === 0 && this.#next >= this.keys.length) {
+      this.include(this.#deferred);
+      this.#deferred.clear();
+    } else if (this.pending.size === 0) {
       const [keys = []] = pagesOf(this.keys.slice(this.#next, this.#next + size), size);
       this.#next += keys.length;
       for (const key of keys) this.pending.add(key);
@@ -122,6 +134,12 @@ export class KeyPlan {
     this.#unsaved.push({ key, reason });
   }
 
+  /** Reports a key that gets no event, and is not cleared. */
+  leaveOut(key: string, reason: string): void {
+    this.report(key, reason);
+    this.untouched.add(key);
+  }
+
   /** Call it for each key that has been rebuilt. A key can be rebuilt again after an interruption. */
   setUnsettled(key: string, isUnsettled: boolean): void {
     if (this.unsettled.has(key) === isUnsettled) return;
@@ -139,7 +157,8 @@ export class KeyPlan {
 
   /** Make one call at a time. A call that fails can be repeated. */
   async save(): Promise<void> {
-    const progress = { next: this.#next, pending: [...this.pending], failed: [...this.failed] };
+    const pending = [...this.pending, ...this.#deferred];
+    const progress = { next: this.#next, pending, failed: [...this.failed] };
     const pages = [...pagesOf(this.#unsaved)];
     const reportPages = await this.#findings.write(pages, this.#note.reportPages);
     const note = { ...this.#note, ...progress, reportPages };

@@ -2,7 +2,11 @@ import { withFlags } from './report/advice.js';
 import { makePasteable } from '@strandline/core';
 import { errorWarning } from '@strandline/delivery';
 import type { Replay, ReplayPreview, ReplayState, ReplayStatus, ReplaySummary } from './report/replay.js';
+import type { IncompleteKey, ReplayPlan } from './request/plan.js';
 import { UnitLoop, type OpenedUnits, type UnitsRequest } from './unit-loop.js';
+
+/** The most selected keys that a status names. */
+const LISTED_KEYS = 10;
 
 /** The `Replay` that a caller gets. It runs the units, and derives the status and the summary from their progress. */
 export class RunningReplay implements Replay {
@@ -22,7 +26,7 @@ export class RunningReplay implements Replay {
     this.#opened = opened;
     this.#preview = preview;
     this.#loop = new UnitLoop(opened.units, replay);
-    this.#resumedAt = opened.progress();
+    this.#resumedAt = this.#progress();
     this.finished = this.#run();
   }
 
@@ -50,11 +54,14 @@ export class RunningReplay implements Replay {
     const { request, tally } = this.#replay;
     const { range, units } = this.#opened;
     const duration = (this.#endedAt ?? performance.now()) - this.#startedAt;
-    const progress = this.#state === 'completed' ? 1 : this.#opened.progress();
+    const progress = this.#state === 'completed' ? 1 : this.#progress();
+    const keys = units.keys ?? (request.filter.key === undefined ? null : [request.filter.key]);
     const { keyCounts } = units;
     const warnings = [...(this.#preview.warnings ?? []), ...tally.warnings.values()];
     return {
       name: request.name,
+      mode: request.mode,
+      selection: keys && { count: keys.length, keys: keys.slice(0, LISTED_KEYS) },
       state: this.#state,
       dryRun: request.dryRun,
       from: range.after,
@@ -67,6 +74,7 @@ export class RunningReplay implements Replay {
       ...(!request.isLive && units.leftKeys.length > 0 && { complete: false }),
       position: this.#loop.position,
       events: tally.events,
+      ...(request.plan && { plannedEvents: request.plan.events }),
       skipped: tally.skipped,
       passedOver: tally.passedOver,
       heldKeys: this.#loop.work?.heldKeys ?? 0,
@@ -81,17 +89,35 @@ export class RunningReplay implements Replay {
   summary(): ReplaySummary {
     const { keys, types } = this.#replay.tally;
     const { leftKeys } = this.#opened.units;
-    const incompleteKeys = this.#opened.units.incompleteKeys?.map(({ key, reason }) => ({
-      key,
-      reason: withFlags(reason, this.#replay.config.name, { replay: this.name, key }),
-    }));
+    const incompleteKeys = this.#opened.units.incompleteKeys?.map(this.#withFlags);
     const counts = { keys: keys.size, topKeys: keys.top(), topTypes: types.top() };
     return {
       ...this.status(),
       ...counts,
       ...(leftKeys.length > 0 && { unsettledKeys: leftKeys }),
       ...(incompleteKeys && { incompleteKeys }),
+      ...(this.#replay.request.dryRun && this.#state === 'completed' && { plan: this.#plan() }),
     };
+  }
+
+  #plan(): ReplayPlan {
+    const { request, terms, tally } = this.#replay;
+    const { key } = request.filter;
+    const whole = { keys: key === undefined ? null : [key], leftOut: [], omissions: [] };
+    const covered = this.#opened.units.covered?.() ?? whole;
+    return { ...terms, ...covered, leftOut: covered.leftOut.map(this.#withFlags), events: tally.events };
+  }
+
+  readonly #withFlags = ({ key, reason }: IncompleteKey): IncompleteKey => ({
+    key,
+    reason: withFlags(reason, this.#replay.config.name, { replay: this.name, key }),
+  });
+
+  /** A share of the log says little, because the events can all lie at its end. More may have come since the plan. */
+  #progress(): number | null {
+    const { request, tally } = this.#replay;
+    const planned = request.plan?.events ?? 0;
+    return planned > 0 ? Math.min(0.99, tally.events / planned) : this.#opened.progress();
   }
 
   async #run(): Promise<ReplaySummary> {

@@ -3,19 +3,19 @@ import { unlessAborted } from '@strandline/core/timing';
 import { loadAnyOffset, PipelineError, type AnyHandler } from '@strandline/delivery';
 import { unpin } from '../history/pin.js';
 import { Handover } from './handover/handover.js';
-import { keysLeftHeld } from './holds/hold-store.js';
+import { unmarkRebuilt } from './holds/half-rebuilt.js';
 import type { LiveHold } from './holds/live-hold.js';
-import { clearsKeys, isRebuild, isStrict } from './request/mode.js';
 import { forgetOffset } from './reading/open-replay.js';
 import type { OpenedWork } from './work/open-work.js';
 import { announceHolds, keysHeldIn } from './holds/operator-holds.js';
-import { obeysHolds } from './request/options.js';
+import { obeysHolds, takesHolds } from './request/options.js';
+import { clearsKeys } from './request/plan.js';
 import { savedRange } from './request/range.js';
 import { RefusedEvents } from './handover/refused-events.js';
 import type { ReplayWork } from './report/replay.js';
 import { callStartHook } from './work/start-hook.js';
 import { Tally } from './report/tally.js';
-import { resolveTarget } from './request/targets.js';
+import { keysLeftHeld } from './unfinished.js';
 import type { OpenedUnits, Unit, Units, UnitsRequest } from './unit-loop.js';
 
 /**
@@ -30,28 +30,33 @@ import type { OpenedUnits, Unit, Units, UnitsRequest } from './unit-loop.js';
  */
 export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits> {
   const { config, request, signal, log, tally, isDeployment } = replay;
-  const { mode } = request;
-  if (obeysHolds(request) && (isStrict(mode) || !request.dryRun))
+  const isRebuild = request.mode === 'rebuild';
+  if (obeysHolds(request) && (isRebuild || !request.dryRun))
     announceHolds(replay, await keysHeldIn(config));
-  const clears = clearsKeys(mode) && (await hasEvents(replay));
-  const hold = replay.holdOf?.([await keyToHold(replay)], signal) ?? null;
+  const clears = clearsKeys(request);
+  if (isRebuild) await requireEvents(replay);
+  const hold = await holdFor(replay);
   let opened: OpenedWork | undefined;
   let [isClearing, isAbandoned] = [false, false];
   try {
     // First, so that the replay's end is not before a live event that was handled.
     await hold?.place();
     const handle = hold?.guard(request.handle as AnyHandler) ?? request.handle;
-    opened = await replay.openWork({ ...replay, request: { ...request, handle } });
+    opened = await replay.openWork({ ...replay, request: { ...request, handle, seesUnfinished: true } });
     isAbandoned = request.isLive && hold?.isNew === true && !opened.isNew;
-    if (isAbandoned) await checkStillHeld(replay);
+    const isReleased = isAbandoned && (await wasReleased(replay));
+    // Live events have been applied to its keys since. A rebuild clears them again, and a replay cannot undo that.
+    if (isReleased && !isRebuild) throw releasedError(request.name);
+    let mustStartOver = isReleased;
     await hold?.own();
     for (let spoiler: string | undefined; clears && !request.dryRun;) {
       await hold?.quiet();
       spoiler = await hold?.begin(spoiler);
       // Only a hold shows that the last attempt ended cleanly, and a handler that is given as a function has no hold.
       // Its resumed replay may therefore repeat events.
-      const mayRepeat = opened.repeats || (hold === null && !opened.isNew);
-      if (!isRebuild(mode) || (spoiler === undefined && !(isStrict(mode) && mayRepeat))) break;
+      const mayRepeat = request.former !== 'lenient' && (opened.repeats || (hold === null && !opened.isNew));
+      if (!isRebuild || (spoiler === undefined && !mayRepeat && !mustStartOver)) break;
+      [mustStartOver, isAbandoned] = [false, false];
       if (!opened.isNew) log.warn({}, 'Resuming could repeat events, so the replay starts over.');
       await opened.reader.close();
       opened = await replay.openWork({ ...replay, request: { ...request, handle, restart: true } });
@@ -69,7 +74,7 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
     }
     log.info({ from: opened.start, to: range.until, dryRun: request.dryRun }, 'replaying');
     const work = opened.work(tally, handover);
-    const units = new SingleUnit(opened, hold, work, handover, refused);
+    const units = new SingleUnit(replay, opened, hold, work, handover, refused);
     return { units, range, omissions, tableOrder, progress: () => shareOf({ reader, range }, work) };
   } catch (error) {
     await opened?.reader.close();
@@ -86,10 +91,12 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
 class SingleUnit implements Units, Unit {
   isDone = false;
   readonly start: string;
+  readonly #replay: UnitsRequest;
   readonly #reader: OpenedWork['reader'];
   #isTaken = false;
 
   constructor(
+    replay: UnitsRequest,
     { start, reader }: OpenedWork,
     readonly hold: LiveHold | null,
     readonly work: ReplayWork,
@@ -97,6 +104,7 @@ class SingleUnit implements Units, Unit {
     readonly refused: RefusedEvents | null,
   ) {
     this.start = start;
+    this.#replay = replay;
     this.#reader = reader;
   }
 
@@ -108,9 +116,12 @@ class SingleUnit implements Units, Unit {
 
   async run(): Promise<void> {
     await this.work.run();
-    if (this.work.isDone) this.refused?.refuse();
-    if (this.work.isDone) await this.handover?.save();
-    this.isDone = this.work.isDone;
+    if (!this.work.isDone) return;
+    const { config, request } = this.#replay;
+    this.refused?.refuse();
+    await this.handover?.save();
+    await unmarkRebuilt(config, request, (key) => key === (request.filter.key ?? key));
+    this.isDone = true;
   }
 
   stop(): void {
@@ -139,11 +150,11 @@ function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: 
   return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
 }
 
-/** The key that the replay holds. Undefined stands for all keys. */
-async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<string | undefined> {
-  const { from, to, filter } = request;
-  // A mistyped bookmark is refused before live events wait.
-  for (const target of [from, to]) if (typeof target !== 'string') await resolveTarget(target, config);
+/** Null for a dry run, and if the replay holds no keys. */
+async function holdFor({ config, request, holdOf, signal, log }: UnitsRequest): Promise<LiveHold | null> {
+  const { to, filter } = request;
+  if (takesHolds(request)) await keysLeftHeld(config, request, (held) => held === (filter.key ?? held));
+  if (holdOf === null) return null;
   if (request.isLive && (to !== 'now' || filter.type !== undefined))
     log.warn(
       warning(
@@ -152,31 +163,27 @@ async function keyToHold({ config, request, live, log }: UnitsRequest): Promise<
       ),
       'This replay leaves out events that the live handler may have handled, so older state can win.',
     );
-  if (isStrict(request.mode)) await keysLeftHeld(live, request, (held) => held === (filter.key ?? held));
-  return filter.key;
+  return holdOf([filter.key], signal);
 }
 
 /**
- * False if the rebuild is for one key, and that key has no event. A strict replay throws `REPLAY_INCOMPLETE` instead.
+ * Throws `REPLAY_INCOMPLETE` if the rebuild is for one key, and that key has no event.
  *
  * Such a key is probably mistyped, and the hook must not run for it. Given a UUID in capitals, for example, the hook's
  * SQL would still clear the real key, and the replay would find no event to restore it.
  */
-async function hasEvents(replay: UnitsRequest): Promise<boolean> {
-  const { config, request, log } = replay;
+async function requireEvents(replay: UnitsRequest): Promise<void> {
+  const { config, request } = replay;
   const { key } = request.filter;
-  if (key === undefined || !isRebuild(request.mode) || request.allowIncomplete) return true;
+  if (key === undefined || request.allowIncomplete) return;
   const dry = { ...request, dryRun: true, allowIncomplete: true };
   const opened = await replay.openWork({ ...replay, config: { ...config, filter: undefined }, request: dry });
   const tally = new Tally();
   await opened.work(tally).run();
   // An incomplete range has a refusal of its own.
-  if (tally.events > 0 || (isStrict(request.mode) && opened.omissions.length > 0)) return true;
+  if (tally.events > 0 || opened.omissions.length > 0) return;
   const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so nothing was cleared.`;
-  const remedy = 'Write the key exactly as its events have it.';
-  if (isStrict(request.mode)) throw new PipelineError('REPLAY_INCOMPLETE', problem, remedy, { key });
-  log.warn({ key, ...warning('REPLAY_INCOMPLETE', remedy) }, problem);
-  return false;
+  throw new PipelineError('REPLAY_INCOMPLETE', problem, 'Write the key exactly as its events have it.', { key });
 }
 
 /**
@@ -217,20 +224,19 @@ async function checkRoutes(
   await hold?.confirm();
 }
 
-/**
- * Refuses to resume a replay whose hold was released, because live events may have been handled since. Throws
- * `REPLAY_UNFINISHED`. A replay that an older release began never had a hold, and gets only a warning.
- */
-async function checkStillHeld({ live, request: { name }, log }: UnitsRequest): Promise<void> {
+/** For a run with progress and without a hold. One that an older release began never had a hold, and gets only a warning. */
+async function wasReleased({ live, request: { name }, log }: UnitsRequest): Promise<boolean> {
   const saved = await loadAnyOffset(live.offsets, name);
-  if (saved === null || savedRange(saved, name).run === undefined) {
-    log.warn(
-      warning('REPLAY_UNFINISHED', 'If the handler keeps state, run the replay again with --restart.'),
-      'An older release began this replay without holding its keys, so older state can win.',
-    );
-    return;
-  }
-  throw new PipelineError(
+  if (saved !== null && savedRange(saved, name).run !== undefined) return true;
+  log.warn(
+    warning('REPLAY_UNFINISHED', 'If the handler keeps state, run the replay again with --restart.'),
+    'An older release began this replay without holding its keys, so older state can win.',
+  );
+  return false;
+}
+
+function releasedError(name: string): PipelineError {
+  return new PipelineError(
     'REPLAY_UNFINISHED',
     `The replay ${name} was interrupted and its keys were released. Its remaining events would overwrite newer state.`,
     'Start it from the beginning with restart (--restart).',

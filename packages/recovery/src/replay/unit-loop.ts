@@ -4,6 +4,7 @@ import type { ReplayHost } from './holds/hold-store.js';
 import type { LiveHold } from './holds/live-hold.js';
 import type { OpenReplayRequest } from './reading/open-replay.js';
 import type { OpenWork } from './work/open-work.js';
+import type { PlanTerms, ReplayPlan } from './request/plan.js';
 import type { ReplayRange } from './request/range.js';
 import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork } from './report/replay.js';
 import type { Tally } from './report/tally.js';
@@ -37,6 +38,9 @@ export interface Units {
   unlock?(): Promise<void>;
   /** As `ReplaySummary.unsettledKeys`, with those of earlier attempts. */
   readonly leftKeys: readonly string[];
+  /** For a replay of several keys: all of them, and those that this attempt covers or leaves as they are. */
+  readonly keys?: readonly string[];
+  covered?(): Pick<ReplayPlan, 'keys' | 'leftOut' | 'omissions'>;
   readonly keyCounts?: KeyCounts;
   readonly incompleteKeys?: readonly IncompleteKey[];
 }
@@ -53,6 +57,7 @@ export interface UnitsRequest extends OpenReplayRequest {
   readonly live: ReplayHost;
   readonly openWork: OpenWork;
   readonly tally: Tally;
+  readonly terms: PlanTerms;
   /** Null if the replay holds no keys. An undefined key stands for all. */
   readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;
   /**

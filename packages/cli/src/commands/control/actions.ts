@@ -1,5 +1,5 @@
 import { hostname, userInfo } from 'node:os';
-import { advise, question, strandline } from '@strandline/core';
+import { advise, question, strandline, type Controls } from '@strandline/core';
 import {
   commandsFor,
   deadLettersCommand,
@@ -79,12 +79,24 @@ export async function release(
       `${printable(key)} held no keys, and no longer keeps rows from being pruned.`,
     );
   if (was === null) throw await notHeldError({ pipeline, client }, key);
-  const [replay] = splitHolds([{ ...was, key }]).replays;
-  const text =
-    replay === undefined
-      ? `Released key ${printable(key)} of pipeline ${pipeline}. It had been held ${orderText(was)}`
-      : `Released key ${printable(key)} of pipeline ${pipeline}, which abandons the replay ${replay.replay}. If it had cleared a projection, rebuild that with --restart.`;
+  const { replays, halfRebuilt } = splitHolds([{ ...was, key }]);
+  const released = `Released key ${printable(key)} of pipeline ${pipeline}`;
+  let text = `${released}. It had been held ${orderText(was)}`;
+  if (halfRebuilt.length > 0) text = `Removed the mark ${printable(key)} of pipeline ${pipeline}.`;
+  for (const { replay } of replays)
+    text = `${released}, which abandons the replay ${replay}.\n${halfRebuiltText(await client.controls(), pipeline)}`.trimEnd();
   await answer(streams, options, { pipeline, was, changed }, text);
+}
+
+function halfRebuiltText({ held }: Controls, pipeline: string): string {
+  const marks = splitHolds(held).halfRebuilt;
+  const lines = marks.slice(0, EXPLAINED_KEYS).map(({ key, handler }) => {
+    const options = [...(key === null ? [] : [`--key=${shortKey(key)}`]), ...(handler === null ? [] : ['--handler', handler])];
+    const which = key === null ? 'All keys' : `Key ${printable(shortKey(key))}`;
+    return `${which} may be half rebuilt. Run ${commandHint(pipeline, 'rebuild', ...options)}.\n`;
+  });
+  const omitted = marks.length - lines.length;
+  return lines.join('') + (omitted === 0 ? '' : `So may ${amount(omitted, 'further key')}, which --json lists.\n`);
 }
 
 async function notHeldError(
@@ -117,8 +129,9 @@ export async function list(
 ): Promise<void> {
   const controls = await client.controls();
   const { paused, held: whole } = controls;
-  const held = whole.map((one) => ({ ...one, key: shortKey(one.key) }));
-  const { operators, replays } = splitHolds(whole);
+  const { operators, replays, halfRebuilt } = splitHolds(whole);
+  const marks = new Set(halfRebuilt.map(({ entry }) => entry));
+  const held = whole.filter(({ key }) => !marks.has(key)).map((one) => ({ ...one, key: shortKey(one.key) }));
   const explainer = new KeyExplainer(
     { controls, details: null, stored: null, isStopped: false, now: Date.now() },
     commandsFor(pipeline),
@@ -138,9 +151,10 @@ export async function list(
     ...(paused === null ? [] : [`Pipeline ${pipeline} was paused ${orderText(paused)}\n`]),
     ...[...new Set([...operators, ...shown].map(({ key }) => key))].map(explained),
     omitted === 0 ? '' : `Replays hold ${amount(omitted, 'further key')}, which --json lists.\n`,
+    halfRebuiltText(controls, pipeline),
     `${pipeline}: ${amount(held.length, 'held key')}. For other stuck keys, see ${commandHint(pipeline, 'status')}.`,
   ].join('');
-  await answer(streams, options, { pipeline, paused, held }, text);
+  await answer(streams, options, { pipeline, paused, held, ...(marks.size > 0 && { halfRebuilt }) }, text);
 }
 
 function attribution({ by = defaultOperator(), note = '' }: AttributionOptions): CommandOptions {

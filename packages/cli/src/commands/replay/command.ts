@@ -25,7 +25,8 @@ and listed with the reason. The live pipeline may be running or stopped.
 A webhook or relay needs the option clearsOnRebuild, which declares that its destination clears a key when a new run
 begins. For a handler of your own, the config's onReplayStart clears.
 
-The plan is shown first. If the rebuild fails or is interrupted, run the same command again: its keys stay held until then.
+The plan is shown first, and fixes the keys. If the rebuild fails or is interrupted, run the same command again: its keys
+stay held until then.
 --keys-changed-since takes a bookmark, a time such as 2h, or a position.
 
 Exit codes:
@@ -39,8 +40,10 @@ Exit codes:
 const HELP = `
 Delivers past events again, in order per key. The live pipeline may be running or stopped. A replay has its own name
 (<pipeline>-replay, or --as) and offset, and does not change the pipeline's offset or dead letters. Its events are
-marked as replayed. It stops at the first event that fails permanently, unless the live pipeline skipped that event. To
-restore a projection, use strandline rebuild.
+marked as replayed. It stops at the first event that fails permanently, unless the live pipeline skipped that event.
+
+A replay clears nothing, and an inbox applies only the events that it lacks. To restore a projection, use strandline
+rebuild. The plan is shown first.
 
 A destination that has lost events, and has accepted newer ones since, applies the lost ones last. To keep the order, run
 strandline pause before you restore it, and strandline resume after the replay.
@@ -61,6 +64,8 @@ Exit codes:
 export function addRebuild(program: Command, runner: CommandRunner): void {
   const command = withYes(withJson(withPipeline(program.command('rebuild'))));
   withSelection(command.description('clear a projection, or some of its keys, and build it again'))
+    .option('--from-table', 'begin with the outbox rows that are older than the history (the default)')
+    .option('--allow-incomplete', 'also clear keys that lack events, and lose the effects of those')
     .option('--dry-run', 'show the plan, and change nothing')
     .addHelpText('after', REBUILD_HELP)
     .action((options: RebuildCommandOptions) => run(runner, 'rebuild', options, rebuild));
@@ -80,7 +85,7 @@ export function addReplay(program: Command, runner: CommandRunner): void {
       'with --from earliest: begin with the outbox rows that are older than the history',
     )
     .option('--allow-incomplete', 'replay even if the range lacks events')
-    .option('--dry-run', 'count the events without calling a handler')
+    .option('--dry-run', 'show the plan, and call no handler')
     .addHelpText('after', HELP)
     .action((options: ReplayCommandOptions) => run(runner, 'replay', options, replay));
 }

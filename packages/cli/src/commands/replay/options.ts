@@ -17,6 +17,8 @@ export interface RebuildCommandOptions extends PipelineFlags, KeyFlags {
   readonly as?: string;
   readonly restart?: true;
   readonly dryRun?: true;
+  readonly allowIncomplete?: true;
+  readonly fromTable?: true;
   readonly yes?: true;
 }
 
@@ -24,8 +26,6 @@ export interface ReplayCommandOptions extends RebuildCommandOptions {
   readonly from: Argument<LogTarget | 'earliest'>;
   readonly to?: Argument<LogTarget | 'now'>;
   readonly type?: string;
-  readonly allowIncomplete?: true;
-  readonly fromTable?: true;
 }
 
 /** Only a replay has `from`. */
@@ -55,7 +55,7 @@ export async function selectionOf(
   options: RebuildCommandOptions,
   streams: Streams,
 ): Promise<RebuildOptions> {
-  const { handler, as, restart, dryRun, keysFile, keysChangedSince: since } = options;
+  const { handler, as, restart, allowIncomplete, fromTable, keysFile, keysChangedSince: since } = options;
   const named = await namedKeys(pipeline, options);
   const [key] = named?.length === 1 && keysFile === undefined ? named : [];
   const keys = key === undefined ? named : undefined;
@@ -64,7 +64,8 @@ export async function selectionOf(
     ...(handler !== undefined && { handler }),
     ...(as !== undefined && { as }),
     ...(restart && { restart }),
-    ...(dryRun && { dryRun }),
+    ...(allowIncomplete && { allowIncomplete }),
+    ...(fromTable && { fromTable }),
     ...(keys && { keys }),
     ...(since && { keysChangedSince: await resolveLogTarget<never>(since.target, pipeline, streams) }),
   };

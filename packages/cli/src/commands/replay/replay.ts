@@ -1,5 +1,5 @@
 import { readThrown } from '@strandline/core';
-import type { Pipeline, Replay, ReplayOptions, ReplaySummary } from '@strandline/pipeline';
+import type { Pipeline, RebuildOptions, Replay, ReplaySummary } from '@strandline/pipeline';
 import { confirm } from '../../command-kit/confirm.js';
 import { resolveLogTarget } from '../../command-kit/log-target.js';
 import { written, type Streams } from '../../output/streams.js';
@@ -12,7 +12,7 @@ import {
   type ReplayCommandOptions,
 } from './options.js';
 import { ProgressLine, printOverProgress } from './progress.js';
-import { planText, previewText, summaryText } from './summary.js';
+import { planText, summaryText } from './summary.js';
 
 /** `unknown`: it completed a range that the history does not cover, and the operator had not accepted that. */
 export type ReplayOutcome = 'completed' | 'interrupted' | 'unknown';
@@ -27,42 +27,19 @@ export async function replay(
   streams: Streams,
   stop: AbortSignal,
 ): Promise<ReplayOutcome> {
-  const { from, to, type, allowIncomplete, fromTable } = options;
+  const { from, to, type } = options;
   const asked = {
     ...(await selectionOf(pipeline, options, streams)),
     ...(type !== undefined && { type }),
-    ...(allowIncomplete && { allowIncomplete }),
-    ...(fromTable && { fromTable }),
-  };
-  const hasSeveralKeys = (asked.keys ?? asked.keysChangedSince) !== undefined;
-  const range = {
     from: await resolveLogTarget(from.target, pipeline, streams),
     to: await resolveLogTarget(to?.target ?? 'now', pipeline, streams),
   };
-  let previewed = '';
-  if (options.dryRun !== true) {
-    // The preview of several keys would read all their events.
-    if (!hasSeveralKeys) previewed = await previewedText(pipeline, { ...asked, ...range });
-    streams.stderr.write(previewed);
-    const held = asked.key === undefined ? 'all keys' : 'this key';
-    const waits = hasSeveralKeys
-      ? 'each selected key will wait while it is replayed'
-      : `${held} will wait until the replay has finished`;
-    const warning = asked.handler === undefined ? `Live events of ${waits}. ` : '';
-    await confirm(
-      `${warning}Call the handlers of ${pipeline.name} again for the events after ${from.text}, up to ${to?.text ?? 'now'}?`,
-      options.yes,
-      streams,
-    );
-  }
-  const running = await start(pipeline, () => pipeline.replay({ ...asked, ...range }), { streams, stop });
-  if (running === null) return interrupted(options, streams);
-  const actual = previewText(running.status());
-  if (actual !== previewed) streams.stderr.write(actual);
-  return finish(running, options, streams);
+  const question = `Call the handlers of ${pipeline.name} again for the events after ${from.text}, up to ${to?.text ?? 'now'}?`;
+  const open = (step: Step): Promise<Replay> => pipeline.replay({ ...asked, ...step });
+  return planAndRun(pipeline, open, question, options, { streams, stop });
 }
 
-/** Like `replay`. It first shows the plan, which is the result of a dry run. */
+/** Like `replay`. */
 export async function rebuild(
   pipeline: Pipeline,
   options: RebuildCommandOptions,
@@ -70,24 +47,31 @@ export async function rebuild(
   stop: AbortSignal,
 ): Promise<ReplayOutcome> {
   const asked = await selectionOf(pipeline, options, streams);
-  if (options.dryRun !== true) {
-    const dryRun = await start(pipeline, () => pipeline.rebuild({ ...asked, dryRun: true }), {
-      streams,
-      stop,
-    });
-    const plan = await dryRun?.finished;
-    if (plan?.state !== 'completed') return interrupted(options, streams);
-    streams.stderr.write(planText(plan, options.handler));
-    if (options.restart !== true && (await pipeline.offsets.load(plan.name)) !== null)
-      streams.stderr.write(
-        `Warning: ${plan.name} is unfinished. If it had other options, such as other keys, this command is refused. ` +
-          'Otherwise this command continues it, and may not clear or deliver again what it has finished. ' +
-          'If the handler has changed since, add --restart.\n',
-      );
-    const forKey = asked.key === undefined ? '' : ` for key ${visible(asked.key)}`;
-    await confirm(`Rebuild the projection of ${pipeline.name}${forKey}?`, options.yes, streams);
-  }
-  const running = await start(pipeline, () => pipeline.rebuild(asked), { streams, stop });
+  const question = `Rebuild the projection of ${pipeline.name}${asked.key === undefined ? '' : ` for key ${visible(asked.key)}`}?`;
+  const open = (step: Step): Promise<Replay> => pipeline.rebuild({ ...asked, ...step });
+  return planAndRun(pipeline, open, question, options, { streams, stop });
+}
+
+type Step = Pick<RebuildOptions, 'dryRun' | 'plan'>;
+
+/** Shows the plan, which is the result of a dry run, and carries out that plan once it is confirmed. */
+async function planAndRun(
+  pipeline: Pipeline,
+  open: (step: Step) => Promise<Replay>,
+  question: string,
+  options: AnyCommandOptions,
+  io: { readonly streams: Streams; readonly stop: AbortSignal },
+): Promise<ReplayOutcome> {
+  const { streams } = io;
+  const dryRun = await start(pipeline, () => open({ dryRun: true }), io);
+  if (dryRun === null) return interrupted(options, streams);
+  if (options.dryRun === true) return finish(dryRun, options, streams);
+  const summary = await dryRun.finished;
+  const { plan } = summary;
+  if (plan === undefined) return interrupted(options, streams);
+  streams.stderr.write(planText(summary, options.handler));
+  await confirm(question, options.yes, streams);
+  const running = await start(pipeline, () => open({ plan }), io);
   return running === null ? interrupted(options, streams) : finish(running, options, streams);
 }
 
@@ -152,7 +136,7 @@ function printSummary(
   options: AnyCommandOptions,
   { stdout }: Streams,
 ): Promise<void> {
-  return written(stdout, options.json === true ? json(summary) : summaryText(summary));
+  return written(stdout, options.json === true ? json(summary) : summaryText(summary, options.handler));
 }
 
 function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): void {
@@ -162,9 +146,4 @@ function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): vo
     `While an unfinished replay holds keys, their live events wait. ${commandHint(options.pipeline, 'keys', 'list')} shows its holds.\n`,
   );
   stderr.write(`The replay is not finished. To resume it, run:\n  ${commandOf(options)}\n`);
-}
-
-/** Empty if the preview fails: the replay then reports the error itself, or resumes past the part that cannot be read. */
-async function previewedText(pipeline: Pipeline, options: ReplayOptions): Promise<string> {
-  return previewText(await pipeline.previewReplay(options).catch(() => ({})));
 }

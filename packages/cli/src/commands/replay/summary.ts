@@ -1,8 +1,17 @@
-import type { ReplayPreview, NamedCount, ReplaySummary } from '@strandline/pipeline';
+import type { ReplayPreview, NamedCount, ReplayPlan, ReplaySummary } from '@strandline/pipeline';
 import { printable, amount, table, visible } from '../../output/text.js';
 import { keyCountsText, rateText, timeText } from './progress.js';
 
-export function summaryText(summary: ReplaySummary): string {
+/** The most keys that a plan names. */
+const NAMED_KEYS = 20;
+
+const UNFINISHED = {
+  continued:
+    'is continued, and what it has finished may not be done again; if the handler has changed since, add --restart',
+  discarded: 'is discarded',
+} as const;
+
+export function summaryText(summary: ReplaySummary, handler?: string): string {
   const { name, state, dryRun, events, keys, skipped, passedOver, retries, duration, rate } = summary;
   const counts = [
     `${amount(events, 'event')} of ${amount(keys, 'key')} ${dryRun ? 'would be ' : ''}handled`,
@@ -22,26 +31,39 @@ export function summaryText(summary: ReplaySummary): string {
     ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
-  return `${name}: ${state}: ${counts.join('; ')}\n${range}${previewText(summary)}${lists}${incompleteText(summary)}${unsettledText(summary)}`;
+  return `${name}: ${state}: ${counts.join('; ')}\n${range}${planTable(summary, handler)}${previewText(summary)}${lists}${incompleteText(summary)}${unsettledText(summary)}`;
 }
 
-/** What a rebuild will do, from the summary of its dry run. */
-export function planText(plan: ReplaySummary, handler: string | undefined): string {
-  const { keyCounts, events } = plan;
-  const keys =
-    keyCounts === undefined
-      ? 'all keys'
-      : `${String(keyCounts.replayed)} of ${amount(keyCounts.total, 'key')}`;
-  const waits =
-    keyCounts === undefined ? 'wait until the rebuild has finished' : "wait during their key's turn";
+/** What a replay or rebuild will do, from the summary of its dry run. */
+export function planText(summary: ReplaySummary, handler: string | undefined): string {
+  return `${planTable(summary, handler)}${previewText(summary)}${incompleteText(summary)}`;
+}
+
+function planTable({ name, plan, keyCounts }: ReplaySummary, handler: string | undefined): string {
+  if (plan === undefined) return '';
+  const { clears, keys, events, unfinished } = plan;
+  const cleared =
+    keys === null ? 'all keys' : `${String(keys.length)} of ${amount(keyCounts?.total ?? keys.length, 'key')}`;
+  const waits = keyCounts === undefined ? 'wait until it has finished' : "wait during their key's turn";
   return `Plan:\n${table([
-    ['clear', keys],
+    ['clear', clears ? cleared : 'nothing'],
     [
       'deliver',
       `${amount(events, 'event')}, to ${handler === undefined ? 'the live handler' : `the handler ${handler}`}`,
     ],
+    ['keys', keysText(plan)],
     ...(handler === undefined ? [['live events', waits]] : []),
-  ])}${previewText(plan)}${incompleteText(plan)}`;
+    ...(unfinished === null ? [] : [['unfinished', `${name} ${UNFINISHED[unfinished]}`]]),
+  ])}`;
+}
+
+function keysText({ keys }: ReplayPlan): string {
+  if (keys === null) return 'all';
+  const more = keys.length - NAMED_KEYS;
+  const named = keys.slice(0, NAMED_KEYS).map((key) => visible(key));
+  return (
+    [...named, ...(more > 0 ? [`and ${String(more)} more, which --dry-run --json lists`] : [])].join(', ') || 'none'
+  );
 }
 
 function unsettledText({ unsettledKeys = [] }: ReplaySummary): string {
@@ -65,7 +87,7 @@ function list(head: string, counted: readonly NamedCount[]): string {
 }
 
 /** The warning about a range that lacks events, and the order of table rows. */
-export function previewText({
+function previewText({
   omissions = [],
   tableOrder = null,
   warnings = [],

@@ -23,7 +23,6 @@ import { LEFT, rebuiltDigestOf, RebuiltEvents } from '../../history/rebuilt-even
 import { LiveBacklog } from './live-backlog.js';
 import type { LiveHold } from '../holds/live-hold.js';
 import { readOptionsOf, type EventSelection } from '../reading/log-slice.js';
-import { isRebuild, isStrict } from '../request/mode.js';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
 import type { RefusedEvents } from './refused-events.js';
 import { Repeats } from './repeats.js';
@@ -86,7 +85,7 @@ export class Handover {
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
   static async open(options: HandoverOptions): Promise<Handover | null> {
     const { config, request } = options;
-    const lists = isRebuild(request.mode) && config.partitioned === undefined ? listsOf(config) : undefined;
+    const lists = request.mode === 'rebuild' && config.partitioned === undefined ? listsOf(config) : undefined;
     if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
     const handover = new Handover(options, lists);
     await handover.#load();
@@ -102,8 +101,8 @@ export class Handover {
   async #load(): Promise<void> {
     const { config, request, keys, hold, signal } = this.#options;
     await this.#rebuilt.load();
-    if (request.mode === 'strict rebuild') this.#repeats = await Repeats.read(config, keys);
-    if (this.#repeats?.arePossible === true) await this.#forbidResuming();
+    this.#repeats = await Repeats.read(config, keys);
+    if (this.#repeats.arePossible) await this.#forbidResuming();
     if (request.isLive) await hold?.liveProgressSaved();
     signal.throwIfAborted();
     this.#busy = new Set(keys?.filter((key) => hold?.isRunning(key)));
@@ -118,11 +117,7 @@ export class Handover {
     for (const event of kept.size === events.length || this.#options.request.dryRun ? [] : events)
       if (!kept.has(event) && this.#standingOf(event) !== 'done') this.#mark(event);
     const wanted = [...kept].filter((event) => this.#repeats?.isCopy(event) !== true);
-    const { refused, request } = this.#options;
-    if (refused)
-      await refused.check(
-        wanted.filter((event) => !isStrict(request.mode) || this.#standingOf(event) !== 'owed'),
-      );
+    await this.#options.refused?.check(wanted.filter((event) => this.#standingOf(event) !== 'owed'));
     return wanted;
   };
 
@@ -165,10 +160,10 @@ export class Handover {
    * Wraps the whole call, outside all other wrappers. When an event fails, this finds out whether the live pipeline
    * will deliver it, so that `leave` and `isParked` can answer synchronously.
    *
-   * Only a strict rebuild leaves events, because the live pipeline's inbox can continue only the records of such a run.
+   * A lenient run leaves no events, because the live pipeline's inbox could not continue its records.
    */
   watch(handle: AnyHandler): AnyHandler {
-    if (this.#options.request.mode !== 'strict rebuild') return handle;
+    if (this.#options.request.former === 'lenient') return handle;
     return afterFailures(handle, async (failed) => {
       try {
         // `leave` ends the key there, which a resumed attempt would not know.
@@ -226,8 +221,7 @@ export class Handover {
     const { request, log } = this.#options;
     // With a handler other than the live one, nothing delivers the rest of the key later. An undeliverable event still
     // ends only its own key, because stopping would leave all keys half rebuilt.
-    const endsKey = request.mode === 'strict rebuild' && isUndeliverable(event);
-    if (!(request.isLive ? this.#leavable.has(event) : endsKey)) return false;
+    if (!(request.isLive ? this.#leavable.has(event) : isUndeliverable(event))) return false;
     const isOvertaken = this.#backlog.isOvertaken(event);
     if (!this.leftKeys.has(event.key))
       log.warn(

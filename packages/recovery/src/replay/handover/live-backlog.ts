@@ -71,7 +71,7 @@ export class LiveBacklog {
   #isAfterCheckpoint: (position: string) => boolean = () => false;
 
   constructor({ config, request, signal, log }: OpenReplayRequest, reader: Reader, hold: LiveHold | null) {
-    this.#last = request.mode === 'strict rebuild' && request.isLive && !request.dryRun ? new Set() : null;
+    this.#last = request.mode === 'rebuild' && request.isLive && !request.dryRun ? new Set() : null;
     this.#hold = hold;
     this.#config = config;
     this.discarded = new DiscardedEvents(config);

@@ -1,7 +1,6 @@
 import type { HeldKey } from '@strandline/core';
 import { replayHoldOf, replayHolds, type ReplayHold } from '@strandline/delivery';
 import { noteOf, withNote, withNotes } from './hold-store.js';
-import { isStrict } from '../request/mode.js';
 import type { ReplayRequest } from '../request/options.js';
 
 /*
@@ -76,10 +75,10 @@ export function beginTurn(
   const spoiler = resumes ? spoilerOf(held.filter((entry) => entry.by === by)) : undefined;
   if (spoiler !== undefined && spoiler !== known && spoiler !== by) return spoiler;
   const next = held.map((entry) => {
-    // A replay that resumes after a crash repeats its last events. A strict replay therefore marks itself as spoiled
+    // A replay that resumes after a crash repeats its last events. A rebuild therefore marks itself as spoiled
     // now, and only a clean stop removes the mark.
     if (entry.by === by)
-      return resumes ? withNote(entry, { spoiledBy: isStrict(request.mode) ? by : undefined }) : entry;
+      return resumes ? withNote(entry, { spoiledBy: request.mode === 'rebuild' ? by : undefined }) : entry;
     const hold = replayHoldOf(entry);
     return hold !== null && overlaps(hold, holder) ? withNote(entry, { spoiledBy: by }) : entry;
   });

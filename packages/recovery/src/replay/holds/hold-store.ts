@@ -1,24 +1,12 @@
-import {
-  advise,
-  strandline,
-  type Controls,
-  type HeldKey,
-  type InstanceReport,
-  type Logger,
-  type PipelineOffsets,
-} from '@strandline/core';
+import type { Controls, HeldKey, InstanceReport, Logger, PipelineOffsets } from '@strandline/core';
 import {
   editControls,
   InstanceReporter,
   NAMED_HANDLERS,
-  PipelineError,
-  replayHolds,
-  type ReplayHold,
   type Session,
 } from '@strandline/delivery';
 import { z } from 'zod';
-import { isStrict } from '../request/mode.js';
-import { endSchema, startSchema, type ReplayRequest } from '../request/options.js';
+import { endSchema, startSchema } from '../request/options.js';
 
 /** The parts of a pipeline that a replay through the live handler coordinates with. */
 export interface ReplayHost {
@@ -43,7 +31,9 @@ const noteSchema = z.object({
   several: z.literal(true).optional(),
   /** Names the entries that were placed in one write. An owner that has one of them has all, and confirms them with one receipt. */
   group: z.string().optional(),
-  /** Set if the replay's mode is strict. The config alone does not show that, because `rebuild` is strict with any config. */
+  /** Absent if a release up to 0.7.0 began the run. */
+  mode: z.enum(['replay', 'rebuild']).optional(),
+  /** Set for a rebuild. In a note without `mode`, it means what `former-runs.ts` says. */
   strict: z.literal(true).optional(),
   /**
    * Set if the destination clears the keys. An owner that started before the config got `clearsOnRebuild` learns from
@@ -57,6 +47,8 @@ const noteSchema = z.object({
   spoiledBy: z.string().optional(),
   /** Whether the pipeline's owner finishes the replay if its process disappears. */
   automatic: z.boolean(),
+  /** Where a replay stores that instead. An owner of 0.7.0 would finish it by its own rules, and sees false above. */
+  replay: z.object({ automatic: z.boolean() }).optional(),
   /** The replay has joined the queue of replays for the same keys. Later ones wait for it. */
   queued: z.boolean().optional(),
 });
@@ -69,15 +61,23 @@ let lastNote: { readonly text: string; readonly parsed: HoldNote } | undefined;
 
 export function noteOf({ note }: HeldKey): HoldNote | null {
   try {
-    if (lastNote?.text !== note) lastNote = { text: note, parsed: noteSchema.parse(JSON.parse(note)) };
+    if (lastNote?.text !== note) {
+      const { replay, ...stored } = noteSchema.parse(JSON.parse(note));
+      lastNote = { text: note, parsed: { ...stored, ...replay } };
+    }
     return lastNote.parsed;
   } catch {
     return null;
   }
 }
 
+export function noteText(note: Partial<HoldNote>): string {
+  const { mode, automatic } = note;
+  return JSON.stringify(mode === 'replay' ? { ...note, automatic: false, replay: { automatic } } : note);
+}
+
 export function withNote(entry: HeldKey, change: Partial<HoldNote>): HeldKey {
-  return { ...entry, note: JSON.stringify({ ...noteOf(entry), ...change }) };
+  return { ...entry, note: noteText({ ...noteOf(entry), ...change }) };
 }
 
 /** `withNote` for the entries of a group. */
@@ -142,32 +142,4 @@ export async function heartbeats(live: ReplayHost): Promise<readonly Heartbeat[]
     const { data } = heartbeatSchema.safeParse(details);
     return data === undefined ? [] : [{ ...data, host, pid }];
   });
-}
-
-/**
- * Returns the keys that an unfinished replay of the same name still holds.
- *
- * A new replay takes over that name, and so releases the held keys that it does not cover itself. If the old replay
- * holds a and b, and the new one is only for a, then b would be released half rebuilt. A strict replay throws
- * `REPLAY_UNFINISHED` instead.
- */
-export async function keysLeftHeld(
-  live: ReplayHost,
-  { name, mode, isLive, handlerName }: ReplayRequest,
-  covers: (key: string | undefined) => boolean,
-): Promise<Set<string>> {
-  const handler = handlerName === '' ? [] : ['--handler', handlerName];
-  const as = name === `${live.name}-replay` ? [] : ['--as', name];
-  const holds = replayHolds(await live.offsets.controls.load((isLive ? live : apartFrom(live)).name)).filter(
-    ({ replay }) => replay === name,
-  );
-  const isCovered = ({ key, entry }: ReplayHold): boolean =>
-    covers(key) && (isLive || noteOf(entry)?.handler === handlerName);
-  if (isStrict(mode) && !holds.every(isCovered))
-    throw new PipelineError(
-      'REPLAY_UNFINISHED',
-      `The unfinished replay ${name} holds other keys, which may be half rebuilt.`,
-      advise`Repeat its request, or rebuild all keys with ${strandline('rebuild', '--restart', ...handler, ...as)}. To run this one beside it, name it with as (--as).`,
-    );
-  return new Set(holds.flatMap(({ key }) => key ?? []));
 }

@@ -23,10 +23,10 @@ import {
   type InstanceReporter,
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
-import { editHolds, heartbeatOf, heartbeats, noteOf, withNote, type ReplayHost } from './hold-store.js';
+import { editHolds, heartbeatOf, heartbeats, noteOf, noteText, withNote, type ReplayHost } from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
-import { isStrict } from '../request/mode.js';
 import type { ReplayRequest } from '../request/options.js';
+import { storedMode } from '../request/range.js';
 
 /** Milliseconds between polls while waiting, and between checks of the hold while the replay runs. */
 const POLL_INTERVAL = 100;
@@ -91,12 +91,13 @@ export class LiveHold {
     this.#isResumable = filter.key === undefined || keys.includes(filter.key);
     const handler = handlerName === '' ? undefined : handlerName;
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
-    const several = request.keys && { several: true, group: id };
-    const strict = isStrict(request.mode) || undefined;
+    const several = request.keys && { several: true as const, group: id };
+    const strict = (request.mode === 'rebuild' && request.former !== 'lenient') || undefined;
     const remote = request.isClearedRemotely === true || undefined;
-    const note = JSON.stringify({
+    const note = noteText({
       ...range,
       ...several,
+      mode: storedMode(request),
       strict,
       remote,
       automatic: automatic && this.#isResumable,

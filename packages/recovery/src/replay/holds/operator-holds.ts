@@ -24,13 +24,13 @@ export async function keysHeldIn({ name, offsets }: PipelineConfig): Promise<str
 }
 
 /**
- * Warns that the replay will wait for keys that an operator holds. A strict rebuild throws `REPLAY_BUSY` instead,
+ * Warns that the replay will wait for keys that an operator holds. A rebuild throws `REPLAY_BUSY` instead,
  * because it must not wait after its hook has cleared the keys.
  */
 export function announceHolds({ request, log }: OpenReplayRequest, keys: readonly string[]): void {
   if (keys.length === 0) return;
   const shown = keys.slice(0, NAMED);
-  if (request.mode !== 'strict rebuild') {
+  if (request.mode !== 'rebuild') {
     log.warn(
       { keys: shown, held: keys.length, ...warning('REPLAY_BUSY', RELEASE_LISTED) },
       'An operator holds these keys. The replay cannot finish until they are released.',

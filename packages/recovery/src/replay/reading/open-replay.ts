@@ -28,9 +28,10 @@ import { Restorer } from '../../history/restore.js';
 import { withCorrections } from './corrected-log.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from '../report/incomplete.js';
-import { clearsKeys } from '../request/mode.js';
 import type { ReplayRequest } from '../request/options.js';
-import { rangeOf, savedRange, withoutRange, withRange, type ReplayRange } from '../request/range.js';
+import { clearsKeys } from '../request/plan.js';
+import { savedRange, storedMode, withoutRange, withRange, type ReplayRange } from '../request/range.js';
+import { unfinishedError } from '../unfinished.js';
 import { RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
 import { checkTarget, startOf, withTakenAt } from '../request/targets.js';
@@ -68,18 +69,20 @@ const LOG_ONLY = 'There is no history, and the log may have discarded earlier ev
 export async function openReplay(replay: OpenReplayRequest): Promise<OpenedReplay> {
   const { config, request, signal, log } = replay;
   let asked = await resolveRange(request, config);
-  const saved = request.dryRun ? null : await config.offsets.load(offsetNameOf(replay));
+  const isBlind = request.dryRun && request.seesUnfinished !== true;
+  const saved = isBlind ? null : await config.offsets.load(offsetNameOf(replay));
   // Checked even for a restart, because the offset may belong to a pipeline.
   const unfinished = saved === null ? null : savedRange(saved, request.name);
-  const resumed =
-    saved === null || unfinished === null || request.restart
-      ? null
-      : rangeOf(saved, request, comparableRequest(unfinished.asked, asked.text, config));
+  const resumed = request.restart ? null : unfinished;
+  if (resumed !== null && resumed.asked !== comparableRequest(resumed.asked, asked.text, config))
+    throw await unfinishedError(config, request, saved);
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
-  const server = request.dryRun ? undefined : await checkpointsOf(config)?.server?.();
+  const server = isBlind ? undefined : await checkpointsOf(config)?.server?.();
   // Resume only an attempt that has saved progress. An attempt that never began has not kept its keys held, so its
   // saved end may lie before events that were handled live since.
-  if (saved !== null && resumed !== null && !isUntouched(saved, resumed)) {
+  // A rebuild may have to start over, so its plan has the whole range.
+  const mayResume = !request.dryRun || !clearsKeys(request);
+  if (saved !== null && resumed !== null && mayResume && !isUntouched(saved, resumed)) {
     const isSameServer = (resumed.server ?? server) === server;
     const opened = isSameServer
       ? await resume(replay, saved, resumed).catch(unlessStartsOver(request))
@@ -117,10 +120,9 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       run: uuidv7(),
       omissions,
       server,
+      mode: storedMode(request),
     };
-    // The plan of a rebuild is a dry run, and must refuse the same ranges as the rebuild itself.
-    const mustBeWhole = request.dryRun ? request.mode === 'strict rebuild' : clearsKeys(request.mode);
-    if (opened.isPartialRebuild && mustBeWhole && !request.allowIncomplete)
+    if (opened.isPartialRebuild && clearsKeys(request) && !request.allowIncomplete)
       throw partialRebuildError(omissions, request);
     if (request.dryRun) return { ...opened, range, offset: null, isNew: true, repeats: false };
     if (saved !== null && (await config.offsets.replace(offsetNameOf(replay), saved, null)) === 'changed')
@@ -130,7 +132,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
 }
 
 /**
- * Makes a strict rebuild start over if its saved range has become incomplete. Other errors are thrown again.
+ * Makes a rebuild start over if its saved range has become incomplete. Other errors are thrown again.
  *
  * The saved end can lie in a part of the log that was lost since. The repair of that gap lies after the end, so only a
  * new, longer range includes it. Advice to restart would not help, because the rebuild may be resumed by an owner, with
@@ -139,7 +141,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
 function unlessStartsOver(request: ReplayRequest): (error: unknown) => null {
   return (error) => {
     const isIncomplete = error instanceof PipelineError && error.code === 'REPLAY_INCOMPLETE';
-    if (isIncomplete && request.mode === 'strict rebuild') return null;
+    if (isIncomplete && request.mode === 'rebuild') return null;
     throw error;
   };
 }
@@ -159,6 +161,8 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
     openLog(replay, from, { identity, watermark: until }, null)
   ).catch((error: unknown) => adviseRestart(error, request));
   const omissions = [...new Set([...(range.omissions ?? []), ...opened.omissions])];
+  if (request.dryRun)
+    return { ...opened, omissions, range: { ...range, until }, offset: null, isNew: false, repeats: false };
   return closeOnError(opened.reader, async () => {
     const found = await claimOffset(replay, { ...opened, omissions }, { ...range, until, omissions }, true);
     // The claimed watermark can differ from the reader's start: the log may have begun another generation, or a former
@@ -175,10 +179,7 @@ async function resume(replay: OpenReplayRequest, saved: Offset, range: ReplayRan
   });
 }
 
-/**
- * Opens the range from the log alone, for a pipeline that has recorded nothing. Without a history in the config,
- * `onReplayStart` still runs, with `complete: false` if events may be missing.
- */
+/** Opens the range from the log alone, for a pipeline that has recorded nothing. */
 async function openLog(
   { config, signal, log }: OpenReplayRequest,
   from: RangeRequest['from'],
@@ -193,8 +194,7 @@ async function openLog(
   if (from === 'earliest' && state?.isWhole === true)
     mayLackEarlier = (await closeOnError(reader, () => config.source.inspect(opening))).isWhole !== true;
   const omissions = mayLackEarlier || source.mayLackEarlier === true ? [LOG_ONLY] : [];
-  const isPartialRebuild = mayLackEarlier && config.history !== undefined;
-  return { reader, omissions, isPartialRebuild, isOrdered: true, tableOrder: null };
+  return { reader, omissions, isPartialRebuild: omissions.length > 0, isOrdered: true, tableOrder: null };
 }
 
 /** Whether the pipeline has ever run. If its offset is lost, the checkpoint in the SQL store still shows that. */

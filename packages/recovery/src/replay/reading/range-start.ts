@@ -11,7 +11,6 @@ import type { Timeline } from '../../history/timeline.js';
 import { judgeOlderEvents, type OlderEvents } from '../../coverage/older-events.js';
 import type { IdJoin } from '../../support/id-join.js';
 import { isMissing, noTable, rowError, sentenceOf, type Omissions } from '../report/incomplete.js';
-import { isStrict } from '../request/mode.js';
 import { Erasures } from '../../history/erasures.js';
 
 /** The part of a range that precedes the history. */
@@ -59,7 +58,7 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
     const keys = key === undefined ? undefined : new Set([key]);
     const keptUntil = fromTable ? after : timeline.state.head;
     const range = { after, isOrigin, outbox, fromTable, keys, keptUntil };
-    older = await judgeOlderEvents(timeline, { ...range, isStrict: isStrict(mode) });
+    older = await judgeOlderEvents(timeline, { ...range, isStrict: mode === 'rebuild' });
     const found = older.rows;
     const lacking = older.omissionsOf(key);
     // Without the table's rows, a history that began late gives no reason to think that a key is whole.
@@ -69,13 +68,13 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
     const verdict = { omissions: lacking.map(sentenceOf), isPartialRebuild, close };
     if (row !== null && found !== null) await checkUnchanged(found.join, row);
     const failed = found?.undeliverable ?? (key === undefined ? found?.deleted : undefined);
-    // A strict replay that finds no older rows starts in the history. Its range then has only positions of the history,
+    // A rebuild that finds no older rows starts in the history. Its range then has only positions of the history,
     // at which an interrupted replay resumes exactly.
     if (
       row === null ||
       outbox === null ||
       found === null ||
-      (isStrict(mode) && found.count === 0 && row.row === 0)
+      (mode === 'rebuild' && found.count === 0 && row.row === 0)
     )
       return { ...verdict, position: after, rows: null, tableOrder: null };
     if (failed !== undefined) omissions.add(rowError(failed, omissions));

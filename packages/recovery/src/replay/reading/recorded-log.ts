@@ -31,8 +31,7 @@ import {
   unclearDiscardError,
   unrestorableError,
 } from '../report/incomplete.js';
-import { isRebuild, isStrict, type ReplayMode } from '../request/mode.js';
-import type { ReplayRequest } from '../request/options.js';
+import type { ReplayMode, ReplayRequest } from '../request/options.js';
 import { isReleased, keepLog, RangeLog, skippingTo } from './released-log.js';
 import { earliestOf, positionAt, timelinePosition, type FirstPosition } from './replay-start.js';
 import { openStart, type RangeStart } from './range-start.js';
@@ -64,7 +63,7 @@ export interface RangeRequest extends Pick<
   ReplayRequest,
   'name' | 'filter' | 'allowIncomplete' | 'fromTable'
 > {
-  /** Default `resend`. */
+  /** Default `replay`. */
   readonly mode?: ReplayMode;
   readonly from: LogStart;
   readonly until: Position;
@@ -168,7 +167,7 @@ async function openRange(
   prefersLog: boolean,
 ): Promise<OpenedRange> {
   const { source, opening, history, name } = timeline.request;
-  const { from, until, before, allowIncomplete, filter, group, mode = 'resend' } = range;
+  const { from, until, before, allowIncomplete, filter, group, mode = 'replay' } = range;
   const wanted = group?.keys ?? (filter.key === undefined ? undefined : [filter.key]);
   // An event that was recorded without a key may have got one of these since.
   const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
@@ -179,7 +178,7 @@ async function openRange(
   const after = row?.history ?? first.position;
   refuseDuringRepair(timeline, after, until);
   // Rows may have been deleted while a replay of them was interrupted.
-  const { isOrigin } = isStrict(mode) && row !== null && row.row > 0 ? await tableStart(timeline) : first;
+  const { isOrigin } = mode === 'rebuild' && row !== null && row.row > 0 ? await tableStart(timeline) : first;
   const omissions = new Omissions({ mode, name: range.name }, allowIncomplete || group !== undefined);
   if (first.doubt !== undefined) omissions.sentences.push(first.doubt);
   const start: RangeStart =
@@ -216,7 +215,7 @@ async function openRange(
           refuseKey(failed.entry.key, unrestorableError(failed));
         }),
     });
-    if (isRebuild(mode) && timeline.request.partition === undefined)
+    if (mode === 'rebuild' && timeline.request.partition === undefined)
       for (const event of await unclearDiscards(history.store, name, recordedIn(timeline, row, legs, keys)))
         if (group === undefined || event.key === UNKNOWN_KEY) omissions.add(unclearDiscardError(event));
         else refuseKey(event.key, unclearDiscardError(event));

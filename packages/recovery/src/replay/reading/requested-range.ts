@@ -2,7 +2,7 @@ import type { LogState, Offset } from '@strandline/core';
 import { isLogPosition, PipelineError, recordedPosition, type PipelineConfig } from '@strandline/delivery';
 import type { LogEnd } from './log-slice.js';
 import type { ReplayRequest } from '../request/options.js';
-import { withoutRange, type ReplayRange } from '../request/range.js';
+import { storedMode, withoutRange, type ReplayRange } from '../request/range.js';
 import type { RecordedLog } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
 import { resolveTarget, targetText, type ResolvedTarget } from '../request/targets.js';
@@ -25,10 +25,12 @@ export async function resolveRange(request: ReplayRequest, config: PipelineConfi
     ...filter,
     ...(request.fromTable && { fromTable: true }),
     ...(handlerName === '' ? {} : { handler: handlerName }),
-    // Keep a rebuild from resuming a plain replay of the same range, which the same config can also start. The
-    // destination would see the rebuild's run id for the first time in the middle of a key, clear the key, and get only
-    // the remaining events.
+    // Keep a rebuild from resuming a plain replay of 0.7.0 with the same range, which the same config could also start.
+    // The destination would see the rebuild's run id for the first time in the middle of a key, clear the key, and get
+    // only the remaining events.
     ...(request.isClearedRemotely === true && { rebuild: true }),
+    // Neither a rebuild nor a process of 0.7.0 may resume a replay. That release would clear, or apply an inbox's effects again.
+    ...(storedMode(request) === 'replay' && { replay: true }),
   });
   return { from, to, text };
 }

@@ -15,7 +15,6 @@ import type { Timeline } from '../../history/timeline.js';
 import { isUnchecked, mayHaveChangedServer } from '../../coverage/unchecked-log.js';
 import { unrestorableError, type Omissions } from '../report/incomplete.js';
 import { LogSlice } from './log-slice.js';
-import { isStrict } from '../request/mode.js';
 
 /** A stretch of a replay, and where its events come from. */
 export interface Leg extends Stretch {
@@ -164,7 +163,7 @@ async function unrestorableIn(
   )) {
     timeline.request.opening.signal.throwIfAborted();
     const lost =
-      isStrict(omissions.mode) && timeline.request.partition === undefined
+      omissions.mode === 'rebuild' && timeline.request.partition === undefined
         ? await handledAmong(events.filter(isUndeliverable), timeline)
         : [];
     // The event was recorded without a key, and nothing shows which key its correction gave it. So the whole range is

@@ -31,16 +31,8 @@ export function lastResort(replay: string | undefined): Remedy {
 }
 
 export function withoutDiscarded(key: string): Remedy {
-  const replay = strandline(
-    'replay',
-    '--key',
-    key,
-    '--from',
-    'earliest',
-    '--from-table',
-    '--allow-incomplete',
-  );
-  return advise`If it was the first, as when its row was replaced with a corrected one, ${replay} rebuilds the key without that one.`;
+  const rebuild = strandline('rebuild', '--key', key, '--allow-incomplete');
+  return advise`If it was the first, as when its row was replaced with a corrected one, ${rebuild} rebuilds the key without that one.`;
 }
 
 /**

@@ -11,7 +11,7 @@ import {
   splitAdvice,
   withoutDiscarded,
 } from './advice.js';
-import { isStrict, type ReplayMode } from '../request/mode.js';
+import type { ReplayMode } from '../request/options.js';
 
 const ANYWAY = 'add --allow-incomplete to replay what there is.';
 
@@ -24,20 +24,19 @@ export interface Asker {
 /**
  * The last sentence of a remedy, which says how to go on without the missing events.
  *
- * `--allow-incomplete` is advised only for a replay without `onReplayStart`, because the hook would clear more than the
- * remaining events can restore. A strict replay is pointed to the guide, which says what giving up costs.
+ * `--allow-incomplete` is advised only for a replay, because a rebuild would clear more than the remaining events can
+ * restore. A rebuild is pointed to the guide, which says what giving up costs.
  *
  * @param asker undefined outside a replay, because other commands do not have these flags
  */
 function lastAdvice(asker: Asker | undefined, lenient = ANYWAY): RemedyLike {
   if (asker === undefined) return '';
-  if (asker.mode === 'resend') return `Otherwise ${lenient}`;
-  return isStrict(asker.mode) ? lastResort(asker.name) : `If the config has no onReplayStart, ${lenient}`;
+  return asker.mode === 'replay' ? `Otherwise ${lenient}` : lastResort(asker.name);
 }
 
-/** Whether the omission counts as missing events. A doubt counts only in a strict mode, and is otherwise just reported. */
+/** Whether the omission counts as missing events. A doubt counts only in a rebuild, and is otherwise just reported. */
 export function isMissing(omission: Omission, mode: ReplayMode): boolean {
-  return isStrict(mode) || !isDoubt(omission);
+  return mode === 'rebuild' || !isDoubt(omission);
 }
 
 /** Collects the omissions of a range. Unless the operator has allowed them, the first one refuses the replay. */
@@ -148,14 +147,13 @@ export function adviseRestart(error: unknown, asker?: Asker): never {
 /** The error for a range that has no gap, but may not begin with the pipeline's first event. */
 export function partialRebuildError(
   omissions: readonly string[],
-  { name, fromTable }: { readonly name: string; readonly fromTable: boolean },
+  { name }: Pick<Asker, 'name'>,
 ): PipelineError {
-  const table = fromTable ? '' : 'To take the older events from the outbox, add --from-table.';
   const { problem, advice } = splitAdvice(omissions.join(' '));
   return new PipelineError(
     'REPLAY_INCOMPLETE',
-    `${problem} Nothing was cleared, because the replay could not restore all of it.`,
-    joined([advice, table, lastResort(name)]),
+    `${problem} Nothing was cleared, because the rebuild could not restore all of it.`,
+    joined([advice, lastResort(name)]),
   );
 }
 
@@ -208,6 +206,6 @@ export function noTable(): Error {
   return new PipelineError(
     'REPLAY_CONFIG',
     'fromTable (--from-table) needs an outbox table, and a pipeline that has run with history.',
-    "Replay without it. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
+    "Leave it out. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
   );
 }

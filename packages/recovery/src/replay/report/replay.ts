@@ -2,6 +2,8 @@ import { textOf, type ReplayWarning } from './replay-warning.js';
 import { withFlags } from './advice.js';
 import type { Position } from '@strandline/core';
 import type { PipelineConfig } from '@strandline/delivery';
+import type { ReplayMode } from '../request/options.js';
+import type { IncompleteKey, ReplayPlan } from '../request/plan.js';
 import type { NamedCount } from './tally.js';
 
 /**
@@ -13,6 +15,9 @@ export type ReplayState = 'running' | 'completed' | 'interrupted' | 'failed';
 /** A replay's status. Its counts cover this process only, and restart at zero when a replay resumes. */
 export interface ReplayStatus extends ReplayPreview {
   readonly name: string;
+  readonly mode: ReplayMode;
+  /** The number of selected keys, and the first ten; null for all keys. */
+  readonly selection: { readonly count: number; readonly keys: readonly string[] } | null;
   readonly state: ReplayState;
   readonly dryRun: boolean;
   /** The replay begins after this position. */
@@ -23,6 +28,8 @@ export interface ReplayStatus extends ReplayPreview {
   readonly position: Position;
   /** Handled, or counted by a dry run. */
   readonly events: number;
+  /** The events of the `plan` that the run was started with. */
+  readonly plannedEvents?: number;
   /** Events that did not match the key or type filter. */
   readonly skipped: number;
   /** Events that the live pipeline had skipped, and that failed again. */
@@ -33,7 +40,7 @@ export interface ReplayStatus extends ReplayPreview {
   readonly retries: number;
   /** For a replay of several keys. Unlike the other counts, these include its earlier attempts. */
   readonly keyCounts?: KeyCounts;
-  /** The completed fraction of the log between `from` and `to`, or of the keys, 0 to 1; null if unknown. */
+  /** The completed fraction of `plannedEvents`, or else of the keys or of the log between `from` and `to`, 0 to 1; null if unknown. */
   readonly progress: number | null;
   /** Events per second. */
   readonly rate: number;
@@ -51,12 +58,11 @@ export interface KeyCounts {
   readonly incomplete: number;
 }
 
-export interface IncompleteKey {
-  readonly key: string;
-  readonly reason: string;
-}
+export type { IncompleteKey };
 
 export interface ReplaySummary extends ReplayStatus {
+  /** For a dry run that has completed. */
+  readonly plan?: ReplayPlan;
   /** For a replay of several keys. */
   readonly incompleteKeys?: readonly IncompleteKey[];
   /**

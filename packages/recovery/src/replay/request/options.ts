@@ -1,4 +1,4 @@
-import { advise, remoteClearingOf, strandline, type Position, type SourceIdentity } from '@strandline/core';
+import type { Position, SourceIdentity } from '@strandline/core';
 import { checked } from '@strandline/core/mistakes';
 import {
   PipelineError,
@@ -11,7 +11,7 @@ import {
 } from '@strandline/delivery';
 import { z } from 'zod';
 import { listsOf } from '../../history/notes.js';
-import { modeOf, type ReplayMode } from './mode.js';
+import { planSchema, type ReplayPlan } from './plan.js';
 import { requireTime } from './time.js';
 
 /** A point in a pipeline's log. */
@@ -58,19 +58,26 @@ export interface ReplayOptions extends EventFilter {
   readonly as?: string;
   /** Discards an interrupted replay of this name and starts over. */
   readonly restart?: boolean;
-  /** Only counts: no handler is called, and nothing is saved. */
+  /** Only makes the plan, which the summary then has: no handler is called, and nothing is saved. */
   readonly dryRun?: boolean;
-  /** Runs `onReplayStart` and the replay even if the range lacks events. */
+  /** The plan of a dry run with the same options. The run covers no other key, and throws `PLAN_CHANGED` if the plan no longer holds. */
+  readonly plan?: ReplayPlan | undefined;
+  /** Runs even if the range lacks events. A rebuild then loses the effects of the missing ones. */
   readonly allowIncomplete?: boolean;
-  /** Begins with the outbox rows that are older than the history. Only from `earliest` to `now`. */
+  /** Begins with the outbox rows that are older than the history. Only from `earliest` to `now`. A rebuild does so by default. */
   readonly fromTable?: boolean;
 }
 
 /** Selects all keys, or those of one of `key`, `keys` and `keysChangedSince`. */
-export type RebuildOptions = Pick<
-  ReplayOptions,
-  'key' | 'keys' | 'keysChangedSince' | 'handler' | 'as' | 'restart' | 'dryRun'
->;
+export type RebuildOptions = Omit<ReplayOptions, 'from' | 'to' | 'type'>;
+
+/**
+ * A replay delivers a range again, and clears nothing. A doubt about its events is only reported.
+ *
+ * A rebuild clears its keys, and gives each its whole sequence. A doubt counts as a missing event. The hook `onReplayStart`
+ * clears, or else the destination of a handler with `clearsOnRebuild`, at each key's first event.
+ */
+export type ReplayMode = 'replay' | 'rebuild';
 
 /** The validated options. */
 export interface ReplayRequest {
@@ -92,6 +99,15 @@ export interface ReplayRequest {
   readonly allowIncomplete: boolean;
   readonly fromTable: boolean;
   readonly mode: ReplayMode;
+  readonly plan?: ReplayPlan | undefined;
+  /** Set on a dry run that must see an unfinished run as the real one would. Any other reads the whole range. */
+  readonly seesUnfinished?: boolean;
+  /**
+   * Set if the request finishes a replay that a release up to 0.7.0 has begun, as `former-runs.ts` explains. Such a run is
+   * stored as it was, and an inbox keeps the records that it had. A `lenient` one clears its keys even for a part of their
+   * events, and is not marked as a rebuild.
+   */
+  readonly former?: 'plain' | 'lenient' | 'strict';
   /** True for a rebuild without a hook, in which the handler's destination clears the keys. */
   readonly isClearedRemotely?: boolean;
 }
@@ -102,6 +118,19 @@ export interface ReplayRequest {
  */
 export function obeysHolds({ isLive, filter, keys }: ReplayRequest): boolean {
   return isLive && filter.key === undefined && !Array.isArray(keys);
+}
+
+/**
+ * Whether the run holds its keys, unless it is a dry run. One through the live handler holds the live pipeline's keys. A rebuild
+ * through a named handler keeps no live event waiting, but takes holds too, so that a key has only one such rebuild at a time.
+ */
+export function takesHolds({ isLive, handlerName, mode }: ReplayRequest): boolean {
+  return isLive || (handlerName !== '' && mode === 'rebuild');
+}
+
+/** Whether the range or the type leaves out events of the selected keys. */
+export function isPartial({ from, to, filter }: Pick<ReplayRequest, 'from' | 'to' | 'filter'>): boolean {
+  return from !== 'earliest' || to !== 'now' || filter.type !== undefined;
 }
 
 const text = z.string().min(1, 'must not be empty');
@@ -147,24 +176,13 @@ const schema = z.strictObject({
   as: pipelineName.optional(),
   restart: z.boolean().default(false),
   dryRun: z.boolean().default(false),
+  plan: planSchema.optional(),
   allowIncomplete: z.boolean().default(false),
   fromTable: z.boolean().default(false),
 });
 
-/**
- * Throws `REPLAY_CONFIG` with field, value and rule. The handlers must be loaded, except for a dry run.
- *
- * @param known facts of the mode that do not come from the config
- */
-export function parseReplayOptions(
-  options: ReplayOptions,
-  config: PipelineConfig,
-  known: {
-    readonly hasHook?: true;
-    readonly isStrict?: true | undefined;
-    readonly isClearedRemotely?: boolean | undefined;
-  } = {},
-): ReplayRequest {
+/** Throws `REPLAY_CONFIG` with field, value and rule. The handlers must be loaded. */
+export function parseReplayOptions(options: ReplayOptions, config: PipelineConfig): ReplayRequest {
   const remedy = 'Correct the replay options.';
   const parsed = validated(schema, options, 'replay', 'REPLAY_CONFIG', remedy);
   const { key, type, handler, as, keys: listed, keysChangedSince: since, ...rest } = parsed;
@@ -183,19 +201,14 @@ export function parseReplayOptions(
       'Replay from earliest to now (--from earliest, without --to).',
     );
   }
-  const isPartial = rest.from !== 'earliest' || rest.to !== 'now' || type !== undefined;
   const { current } = config.code;
   const chosen = typeof handler === 'string' ? current?.handlers[handler] : handler;
-  const isClearedRemotely = known.isClearedRemotely === true;
-  const hasHook = known.hasHook ?? (isClearedRemotely || current?.onReplayStart !== undefined);
-  const isStrict = known.isStrict ?? (hasHook && config.onPartialReplay === 'refuse');
-  if (listed?.length === 0 && config.onPartialReplay === 'refuse') throw noKeys();
+  if (listed?.length === 0) throw noKeys();
   return {
     ...rest,
     filter: { key, type },
     ...(keys && { keys }),
-    mode: modeOf({ hasHook, isPartial, isStrict }),
-    isClearedRemotely,
+    mode: 'replay',
     name: replayName(config.name, as),
     handle: handlerFor(config, handler),
     userHandler: chosen,
@@ -204,22 +217,12 @@ export function parseReplayOptions(
   };
 }
 
-const REPLAY_ALL = strandline('replay', '--from', 'earliest');
+const rebuildSchema = schema.omit({ from: true, to: true, type: true });
 
-const rebuildSchema = schema.pick({
-  key: true,
-  keys: true,
-  keysChangedSince: true,
-  handler: true,
-  as: true,
-  restart: true,
-  dryRun: true,
-});
-
-/** A rebuild is a strict replay of everything that the table, the history and the log have. Throws `REPLAY_CONFIG`. */
+/** A rebuild reads everything that the table, the history and the log have. Throws `REPLAY_CONFIG`. */
 export function parseRebuildOptions(options: RebuildOptions, config: PipelineConfig): ReplayRequest {
   const remedy = 'Correct the rebuild options.';
-  const { key, keys, keysChangedSince, handler } = validated(
+  const { key, keys, keysChangedSince, fromTable } = validated(
     rebuildSchema,
     options,
     'rebuild',
@@ -232,44 +235,17 @@ export function parseRebuildOptions(options: RebuildOptions, config: PipelineCon
       'A rebuild selects its keys in one way.',
       'Use at most one of key, keys and keysChangedSince.',
     );
-  const { current } = config.code;
-  const isClearedRemotely = current !== null && current.onReplayStart === undefined;
-  if (isClearedRemotely) {
-    const chosen = typeof handler === 'string' ? namedHandler(current.handlers, handler) : handler;
-    refuseUncleared(config.name, chosen ?? current.handle, typeof handler === 'string' ? handler : undefined);
-  }
-  if (config.partitioned !== undefined || listsOf(config) === undefined)
-    throw new PipelineError(
-      'REPLAY_CONFIG',
-      'A rebuild needs the history of a Postgres, MySQL or MariaDB source.',
-      advise`Without it, run ${REPLAY_ALL}.`,
-    );
-  if (keys?.length === 0) throw noKeys();
-  const selection = key === undefined ? {} : { key: undefined, keys: [key] };
-  const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: true };
-  return parseReplayOptions(replay, config, { hasHook: true, isStrict: true, isClearedRemotely });
+  // Any other source has only its log, and no index of the keys.
+  const hasTable = config.partitioned === undefined && listsOf(config) !== undefined;
+  const selection = key === undefined || !hasTable ? {} : { key: undefined, keys: [key] };
+  const replay = { ...options, ...selection, from: 'earliest' as const, fromTable: fromTable || hasTable };
+  return asRebuild(parseReplayOptions(replay, config), config);
 }
 
-/** For a config without a hook. Throws `REPLAY_CONFIG`, unless the handler's destination clears the keys. */
-function refuseUncleared(pipeline: string, handler: object, name: string | undefined): void {
-  const remote = remoteClearingOf(handler);
-  if (remote?.isDeclared === true) return;
-  const resend = strandline(
-    'replay',
-    '--from',
-    'earliest',
-    ...(name === undefined ? [] : ['--handler', name]),
-  );
-  const clear =
-    remote?.remedy ??
-    'Add onReplayStart: ({ key }) => …, which clears that key, or all keys if it is undefined.';
-  throw new PipelineError(
-    'REPLAY_CONFIG',
-    remote === undefined
-      ? `The pipeline ${pipeline} has no onReplayStart, so a rebuild could not clear its projection.`
-      : `Nothing in the config of ${pipeline} clears a key at the destination, so a rebuild would be dropped as duplicates or applied twice.`,
-    advise`${clear} To send all events again without clearing, run ${resend}.`,
-  );
+/** For the request of a whole range. */
+export function asRebuild(request: ReplayRequest, { code: { current } }: PipelineConfig): ReplayRequest {
+  const isClearedRemotely = current !== null && current.onReplayStart === undefined;
+  return { ...request, mode: 'rebuild', isClearedRemotely };
 }
 
 function noKeys(): PipelineError {
@@ -303,7 +279,7 @@ function handlerFor(
 ): Handler | BatchHandler {
   if (chosen === undefined) return handle;
   if (typeof chosen === 'function') return withOwnEvents(checked(chosen));
-  // A dry run loads no handler, and calls none.
+  // The pipeline was stopped before it had loaded them, and starts no replay.
   if (current === null) return handle;
   return withOwnEvents(checked(namedHandler(current.handlers, chosen)).bind(current.handlers));
 }

@@ -7,7 +7,7 @@ import {
 } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import { z } from 'zod';
-import type { ReplayRequest } from './options.js';
+import type { ReplayMode, ReplayRequest } from './options.js';
 
 /**
  * A replay's range. It is stored with the replay's offset, so that an interrupted replay resumes with the same range.
@@ -27,12 +27,16 @@ export interface ReplayRange {
   readonly omissions?: readonly string[];
   /** The server of the SQL store when the replay began. */
   readonly server?: string | undefined;
+  /** Absent if a release up to 0.7.0 began the run. */
+  readonly mode?: ReplayMode | undefined;
 }
 
 /** The further fields of a replay's identity in the offset store. The range itself allows no further members. */
 const FIELD = 'replay';
 const OMISSIONS_FIELD = 'replayOmissions';
 const SERVER_FIELD = 'replayServer';
+const MODE_FIELD = 'replayMode';
+const FIELDS = [FIELD, OMISSIONS_FIELD, SERVER_FIELD, MODE_FIELD];
 
 const schema = z.strictObject({
   asked: z.string(),
@@ -48,36 +52,30 @@ const newerSchema = z.object({ version: z.int().gt(1) });
 /** Adds a replay's range to the log's identity. */
 export function withRange(
   identity: SourceIdentity,
-  { omissions = [], server, ...range }: ReplayRange,
+  { omissions = [], server, mode, ...range }: ReplayRange,
 ): SourceIdentity {
   return {
     ...identity,
     [FIELD]: JSON.stringify(range),
     ...(server !== undefined && { [SERVER_FIELD]: server }),
+    ...(mode !== undefined && { [MODE_FIELD]: mode }),
     ...(omissions.length > 0 && { [OMISSIONS_FIELD]: omissions.join('\n') }),
   };
 }
 
 export function withoutRange(identity: SourceIdentity): SourceIdentity {
   return Object.fromEntries(
-    Object.entries(identity).filter(([name]) => ![FIELD, OMISSIONS_FIELD, SERVER_FIELD].includes(name)),
+    Object.entries(identity).filter(([name]) => !FIELDS.includes(name)),
   );
 }
 
-/**
- * The range of a saved replay. Throws `REPLAY_NAME` for another kind of offset, and `REPLAY_UNFINISHED` for another
- * range.
- */
-export function rangeOf(offset: Offset, { name }: ReplayRequest, asked: string): ReplayRange {
-  const range = savedRange(offset, name);
-  if (range.asked === asked) return range;
-  throw new PipelineError(
-    'REPLAY_UNFINISHED',
-    `The replay ${name} was interrupted at ${offset.watermark} and had ` +
-      `other options: ${range.asked}. This request is for ${asked}.`,
-    'Repeat the original request to resume it, or discard it with restart (--restart). ' +
-      'You can also name this replay differently with as (--as), but the keys that the interrupted one holds then stay held.',
-  );
+/** The mode to store with the range of this request. */
+export function storedMode({ mode, former }: ReplayRequest): ReplayMode | undefined {
+  return former === undefined ? mode : undefined;
+}
+
+export function isReplayOffset({ identity }: Offset): boolean {
+  return identity[FIELD] !== undefined;
 }
 
 /** Throws `REPLAY_NAME` when the offset is not a replay's. */
@@ -98,7 +96,13 @@ export function savedRange({ identity }: Offset, name: string): ReplayRange {
   if (!result.success) throw notAReplay(name);
   const omissions = identity[OMISSIONS_FIELD]?.split('\n');
   const server = identity[SERVER_FIELD];
-  return { ...result.data, ...(omissions && { omissions }), ...(server !== undefined && { server }) };
+  const mode = (['replay', 'rebuild'] as const).find((one) => one === identity[MODE_FIELD]);
+  return {
+    ...result.data,
+    ...(omissions && { omissions }),
+    ...(server !== undefined && { server }),
+    ...(mode && { mode }),
+  };
 }
 
 function jsonOf(text: string): unknown {

@@ -11,7 +11,6 @@ import {
   type ReplayNotes,
 } from '@strandline/core';
 import { AlreadySettled, inLog, isLogPosition, loadProgress } from '@strandline/delivery';
-import { isRebuild } from '../request/mode.js';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
 import { logWarning, textOf, type ReplayWarning } from '../report/replay-warning.js';
 import type { Tally } from '../report/tally.js';
@@ -62,7 +61,7 @@ export class HandlerWarnings implements ReplayNotes {
   sent(events: readonly OutboxEvent[]): void {
     const { isLive, mode } = this.#replay.request;
     // Another handler has had no live events, and a rebuild clears each key first.
-    if (!isLive || isRebuild(mode) || this.#tally.warnings.has('order')) return;
+    if (!isLive || mode === 'rebuild' || this.#tally.warnings.has('order')) return;
     const positions = events.map((event) => originalOf(event).position);
     this.#checking = (this.#live ??= this.#readLive()).then(({ hasHad, paused }) => {
       if (positions.some(hasHad)) this.#warn('order', orderWarning(paused));

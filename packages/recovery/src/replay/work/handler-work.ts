@@ -21,10 +21,10 @@ import {
 } from '@strandline/delivery';
 import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from '../handover/handover.js';
-import { clearsKeys } from '../request/mode.js';
 import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js';
 import { OperatorHolds } from '../holds/operator-holds.js';
 import { obeysHolds } from '../request/options.js';
+import { clearsKeys } from '../request/plan.js';
 import { savedRange } from '../request/range.js';
 import type { ReplayStream } from '../reading/replay-stream.js';
 import type { ReplayWork } from '../report/replay.js';
@@ -59,8 +59,8 @@ export class HandlerWork implements ReplayWork {
     this.#options = options;
     const { config, request, stream, log, shared, group, handover } = options;
     const { run } = savedRange(stream.offset, request.name);
-    const rebuilds = request.isLive && clearsKeys(request.mode) ? config.name : null;
-    const ofRebuild = request.mode === 'strict rebuild' && { isRebuild: true as const };
+    const rebuilds = request.isLive && clearsKeys(request) ? config.name : null;
+    const ofRebuild = request.mode === 'rebuild' && request.former !== 'lenient' && { isRebuild: true as const };
     this.#skippedLive = new SkippedLive(config, log);
     this.#warnings = new HandlerWarnings(options, stream, options.tally);
     const counted = handover?.guard(this.#counted()) ?? this.#counted();

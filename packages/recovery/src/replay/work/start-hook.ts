@@ -1,63 +1,15 @@
-import { advise, strandline, warning, type Remedy } from '@strandline/core';
 import { PipelineError, type PipelineConfig, type ReplayStart } from '@strandline/delivery';
-import { clearsKeys } from '../request/mode.js';
+import { markHalfRebuilt } from '../holds/half-rebuilt.js';
 import type { ReplayRequest } from '../request/options.js';
+import { clearsKeys } from '../request/plan.js';
 import type { ReplayWarning } from '../report/replay-warning.js';
 
 type Call = Pick<ReplayStart, 'from' | 'to' | 'complete' | 'key' | 'signal' | 'log'>;
 
-const PARTIAL = 'The range or the type leaves out events of the replayed keys';
-const NOT_CHECKED =
-  "This dry run has not called load, so it has not checked the events against the handler's route. A rebuild does that before it clears.";
-
 const NOT_CLEARED =
   'The destination clears a key when it gets one of its events again. Keys without events are not cleared, nor are those whose events are all filtered out.';
 
-function useRebuild({ handlerName, filter: { key } }: ReplayRequest): Remedy {
-  const handler = handlerName === '' ? [] : ['--handler', handlerName];
-  return key === undefined
-    ? advise`To restore a projection, run ${strandline('rebuild', ...handler)}. For some keys only, add --key, --keys-file or --keys-changed-since.`
-    : advise`To restore the key, run ${strandline('rebuild', '--key', key, ...handler)}.`;
-}
-
-/** Throws `REPLAY_INCOMPLETE` if a strict replay would repeat some of the effects that its hook is there to clear. */
-export function refusePartial(request: ReplayRequest): void {
-  if (request.mode === 'strict resend' && !request.allowIncomplete)
-    throw new PipelineError(
-      'REPLAY_INCOMPLETE',
-      `${PARTIAL}, so the replay could not restore what onReplayStart clears. Nothing was changed.`,
-      useRebuild(request),
-      { key: request.filter.key },
-    );
-}
-
-/** Sentences about a request that is allowed, but may not do what the operator expects. */
-export function warningsOf(request: ReplayRequest, { code }: PipelineConfig): ReplayWarning[] {
-  const {
-    mode,
-    keys,
-    from,
-    filter: { key },
-  } = request;
-  return [
-    ...(mode === 'partial clear'
-      ? [
-          {
-            problem: `${PARTIAL}, and onReplayStart runs all the same. What it clears is not restored.`,
-            ...(key !== undefined && { key }),
-            ...warning('REPLAY_INCOMPLETE', useRebuild(request)),
-          },
-        ]
-      : []),
-    ...(Array.isArray(keys) && keys.length === 0 ? [{ problem: 'The list of keys is empty.' }] : []),
-    ...(code.current === null && from === 'earliest' ? [{ problem: NOT_CHECKED }] : []),
-  ];
-}
-
-/**
- * Notes that the plan and the summary show beside `warningsOf`. They apply to every rebuild whose destination clears
- * the keys, so they are not logged.
- */
+/** Notes that the plan and the summary show. They apply to every rebuild whose destination clears the keys, so they are not logged. */
 export function notesOf(
   { isClearedRemotely, keys }: ReplayRequest,
   { filter }: PipelineConfig,
@@ -73,12 +25,14 @@ export function notesOf(
  * @param wait decides how long the hook is awaited
  */
 export async function callStartHook(
-  { code, origin }: PipelineConfig,
-  { name, filter, handlerName, isLive, keys, mode }: ReplayRequest,
+  config: PipelineConfig,
+  request: ReplayRequest,
   call: Call,
   wait: (hook: Promise<unknown>) => Promise<unknown> = (hook) => hook,
 ): Promise<void> {
-  if (!clearsKeys(mode)) return;
+  const { name, filter, handlerName, isLive, keys } = request;
+  const { code, origin } = config;
+  if (!clearsKeys(request)) return;
   const start = {
     replay: name,
     handler: handlerName === '' ? null : handlerName,
@@ -95,10 +49,12 @@ export async function callStartHook(
       }),
     );
   } catch (cause) {
+    // The hook may have deleted a part of the rows. A rebuild that was stopped keeps its hold instead.
+    if (!call.signal.aborted) await markHalfRebuilt(config, request, start.key);
     throw new PipelineError(
       'REPLAY_HOOK',
-      `onReplayStart failed, so the replay ${name} did not start${keys === undefined ? '' : ' one of its keys'}.`,
-      'Fix the error in the hook, which --verbose prints, and start the replay again. Until then, anything that the hook has already deleted is missing, and live events may be applied without it.',
+      `onReplayStart failed, so the rebuild ${name} did not start${keys === undefined ? '' : ' one of its keys'}.`,
+      'Fix the error in the hook, which --verbose prints, and start the rebuild again. Until then, anything that the hook has already deleted is missing, and live events may be applied without it.',
       { cause, ...(keys !== undefined && { key: call.key }) },
     );
   }

@@ -1,0 +1,45 @@
+import { changeControls, halfRebuiltOf, withHalfRebuilt, type PipelineConfig } from '@strandline/delivery';
+import type { ReplayRequest } from '../request/options.js';
+
+type Config = Pick<PipelineConfig, 'name' | 'offsets'>;
+
+/** Null for the live handler. Undefined for another function, whose projection has no name to mark. */
+function handlerOf({ isLive, handlerName }: ReplayRequest): string | null | undefined {
+  return isLive ? null : handlerName === '' ? undefined : handlerName;
+}
+
+/** @param key undefined for all keys */
+export async function markHalfRebuilt(
+  { name, offsets }: Config,
+  request: ReplayRequest,
+  key: string | undefined,
+): Promise<void> {
+  const handler = handlerOf(request);
+  if (handler === undefined) return;
+  await changeControls(offsets.controls, name, ({ paused, held }) => ({
+    paused,
+    held: withHalfRebuilt(held, [{ key: key ?? null, handler }]),
+  }));
+}
+
+/**
+ * Removes the marks of the keys that a rebuild has finished. Call it while they are still held, so that no other rebuild has
+ * cleared them since.
+ *
+ * @param isRebuilt is given null for the mark of all keys
+ */
+export async function unmarkRebuilt(
+  { name, offsets }: Config,
+  request: ReplayRequest,
+  isRebuilt: (key: string | null) => boolean,
+): Promise<void> {
+  const handler = handlerOf(request);
+  if (request.mode === 'replay' || request.dryRun || handler === undefined) return;
+  await changeControls(offsets.controls, name, ({ paused, held }) => {
+    const rest = held.filter((entry) => {
+      const mark = halfRebuiltOf(entry);
+      return mark?.handler !== handler || !isRebuilt(mark.key);
+    });
+    return rest.length < held.length ? { paused, held: rest } : null;
+  });
+}
