@@ -55,6 +55,7 @@ export {
   type ProblemCode,
   type PruneOptions,
   type PruneStatus,
+  errorFields,
   type HalfRebuilt,
   type ReplayHoldView,
   type ReplayStart,

@@ -1,7 +1,7 @@
 import type { BookmarkResponse, ReplayResponse } from '@strandline/admin';
 import { pipelinePath, post } from '../api/client.ts';
-import { requestConfirmation } from '../state/confirmation.ts';
 import { visible } from '../text/visible.ts';
+import { planAndStart, type RunRequest } from './planned-run.ts';
 import { runAction, operatorField } from './run-action.ts';
 
 /** A point in the log, in the API's format. */
@@ -11,16 +11,10 @@ export type LogTarget =
   | { readonly position: string }
   | { readonly time: string };
 
-export interface ReplayRequest {
+export interface ReplayRequest extends RunRequest {
   readonly from: LogTarget;
   readonly to?: 'now' | Exclude<LogTarget, 'earliest'>;
-  readonly key?: string;
   readonly type?: string;
-  readonly handler?: string;
-  readonly as?: string;
-  readonly restart?: true;
-  readonly dryRun?: true;
-  readonly allowIncomplete?: true;
   readonly fromTable?: true;
 }
 
@@ -47,31 +41,9 @@ export function deleteBookmark(pipeline: string, { name, position }: BookmarkRes
   );
 }
 
-export async function startReplay(pipeline: string, request: ReplayRequest): Promise<boolean> {
-  if (request.dryRun !== true) {
-    const note = await requestConfirmation({
-      title: `Replay events of ${pipeline}${request.key === undefined ? '' : ` for key ${visible(request.key)}`}`,
-      text: [
-        'The handler is called again for past events, which are marked as replayed.',
-        request.handler === undefined
-          ? `Live events of ${request.key === undefined ? 'all keys' : 'this key'} wait until the replay has finished.`
-          : 'A separate handler runs beside live traffic.',
-        ...(request.allowIncomplete === true
-          ? ['The replay runs even if its range lacks events. A dry run shows which.']
-          : []),
-        'The live offset does not move. Side effects are repeated unless the handler or its destination checks that mark.',
-      ],
-      confirm: 'Replay',
-      danger: true,
-      note: false,
-    });
-    if (note === null) return false;
-  }
-  return runAction(
-    'Replay',
-    () => post<ReplayResponse>(pipelinePath(pipeline, '/replays'), { ...request, ...operatorField() }),
-    ({ name, dryRun }) => (dryRun ? `Started dry run ${name}.` : `Started replay ${name}.`),
-  );
+export function startReplay(pipeline: string, request: ReplayRequest): Promise<boolean> {
+  const title = `Replay events of ${pipeline}${request.key === undefined ? '' : ` for key ${visible(request.key)}`}`;
+  return planAndStart(pipeline, 'replay', request, title);
 }
 
 export async function stopReplay(pipeline: string, { name, id }: ReplayResponse): Promise<void> {

@@ -27,11 +27,40 @@ function shellWord(text: string): string {
   return /^[\w.,:@/+-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
 
+/** By flag of `rebuild`: the same choice in its form. A flag's value follows. */
+const REBUILD_FIELDS: Readonly<Record<string, string>> = {
+  '--key': 'the key',
+  '--keys-changed-since': 'the keys changed since',
+  '--handler': 'the handler',
+  '--as': 'the name',
+  '--restart': '“start over”',
+  '--allow-incomplete': '“clear it”',
+  '--config': '',
+  '--dotenv': '',
+  '--pipeline': '',
+};
+
+/** The form in place of a `rebuild`, unless the command has more than the form can take, such as several keys. */
+function rebuildForm([command, ...args]: readonly string[]): readonly [string, string, string] | undefined {
+  const options = args.flatMap((flag, index) => {
+    const value = args[index + 1]?.startsWith('--') === false ? [args[index + 1]] : [];
+    return flag.startsWith('--') ? [{ flag, text: [REBUILD_FIELDS[flag], ...value].join(' ') }] : [];
+  });
+  const flags = new Set(options.map(({ flag }) => flag));
+  if (command !== 'rebuild' || flags.size < options.length) return undefined;
+  if (![...flags].every((flag) => flag in REBUILD_FIELDS)) return undefined;
+  const choices = options.filter(({ flag }) => REBUILD_FIELDS[flag] !== '').map(({ text }) => text);
+  const all = flags.has('--key') || flags.has('--keys-changed-since') ? [] : ['all keys'];
+  const form = '“Rebuild a projection” under “Bookmarks and replays”';
+  return [command, 'use', `${form} with ${[...all, ...choices].join(' and ')}`];
+}
+
 /** Names the console's button in place of each of these commands that has one. The others stay, ready to be pasted. */
 export function withButtons(advice: string, commands: Commands = []): string {
   let text = advice;
   for (const { args } of commands) {
-    const [, verb, button] = BUTTONS.find(([start]) => args.join(' ').startsWith(start)) ?? [];
+    const [, verb, button] =
+      BUTTONS.find(([start]) => args.join(' ').startsWith(start)) ?? rebuildForm(args) ?? [];
     if (verb === undefined || button === undefined) continue;
     for (const program of PROGRAMS) {
       const command = `\`${[program, ...args.map(shellWord)].join(' ')}\``;

@@ -6,6 +6,7 @@ import type {
   PipelineDetailsResponse,
 } from '@strandline/admin';
 import { releaseKey } from '../actions/keys.ts';
+import { abandonReplay, startRebuild } from '../actions/rebuilds.ts';
 import { get, pipelinePath } from '../api/client.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
 import { Button, ChangeButton } from '../components/button.tsx';
@@ -195,8 +196,9 @@ function Instances({ data: { instances } }: { readonly data: PipelineDetailsResp
 }
 
 function Controls({ data: { name, controls } }: { readonly data: PipelineDetailsResponse }): JSX.Element {
-  const { paused, held, replayHolds } = controls;
-  const byOperators = held.filter(({ key }) => !replayHolds.some(({ entry }) => entry === key));
+  const { paused, held, replayHolds, halfRebuilt } = controls;
+  const others = new Set([...replayHolds, ...halfRebuilt].map(({ entry }) => entry));
+  const byOperators = held.filter(({ key }) => !others.has(key));
   return (
     <Panel title="Pause and holds">
       {paused === null && held.length === 0 && <EmptyState>Nothing is paused or held.</EmptyState>}
@@ -214,9 +216,31 @@ function Controls({ data: { name, controls } }: { readonly data: PipelineDetails
             <UntrustedText text={`held by the replay ${replay}, ${ago(at, now.value)}`} />{' '}
             <ChangeButton
               label={`Abandon the replay ${replay}`}
-              onPress={() => releaseKey({ pipeline: name, key: entry })}
+              onPress={() =>
+                abandonReplay(
+                  name,
+                  replay,
+                  replayHolds.filter((one) => one.replay === replay),
+                )
+              }
             >
               Abandon the replay
+            </ChangeButton>
+          </li>
+        ))}
+        {halfRebuilt.map(({ key, handler, entry, at }) => (
+          <li key={entry}>
+            {key === null ? 'All keys' : <KeyText text={key} />}{' '}
+            <UntrustedText
+              text={`may be half rebuilt${handler === null ? '' : ` for the handler ${handler}`}: a rebuild ended unfinished ${ago(at, now.value)}`}
+            />{' '}
+            <ChangeButton
+              label={`Rebuild ${key === null ? 'all keys' : visible(key, 60)}`}
+              onPress={() =>
+                startRebuild(name, { ...(key !== null && { key }), ...(handler !== null && { handler }) })
+              }
+            >
+              Rebuild
             </ChangeButton>
           </li>
         ))}

@@ -6,15 +6,18 @@ import { Choice, Field } from '../components/field.tsx';
 import { Panel } from '../components/panel.tsx';
 
 export function RebuildForm({ pipeline }: { readonly pipeline: string }): JSX.Element {
-  const [keys, setKeys] = useState<'one' | 'changed' | 'all'>('one');
+  const [keys, setKeys] = useState<'one' | 'changed' | 'bookmark' | 'all'>('one');
   const [text, setText] = useState('');
   const [handler, setHandler] = useState('');
   const [name, setName] = useState('');
   const [unfinished, setUnfinished] = useState<'continue' | 'restart'>('continue');
-  const plan = (): Promise<void> =>
+  const [incomplete, setIncomplete] = useState<'leave' | 'allow'>('leave');
+  const plan = (): Promise<boolean> =>
     startRebuild(pipeline, {
       ...(keys === 'one' && { key: text }),
       ...(keys === 'changed' && { keysChangedSince: { time: text.trim() } }),
+      ...(keys === 'bookmark' && { keysChangedSince: { bookmark: text.trim() } }),
+      ...(incomplete === 'allow' && { allowIncomplete: true }),
       ...(handler !== '' && { handler }),
       ...(name !== '' && { as: name }),
       ...(unfinished === 'restart' && { restart: true }),
@@ -28,6 +31,7 @@ export function RebuildForm({ pipeline }: { readonly pipeline: string }): JSX.El
           options={[
             ['one', 'one key'],
             ['changed', 'the keys changed since a time'],
+            ['bookmark', 'the keys changed since a bookmark'],
             ['all', 'all keys'],
           ]}
           onChange={setKeys}
@@ -37,7 +41,7 @@ export function RebuildForm({ pipeline }: { readonly pipeline: string }): JSX.El
             label={keys === 'one' ? 'Key to rebuild' : 'Changed since'}
             value={text}
             onInput={setText}
-            placeholder={keys === 'one' ? '' : '2h ago'}
+            placeholder={keys === 'changed' ? '2h ago' : ''}
           />
         )}
         <Field label="Rebuild with" value={handler} onInput={setHandler} placeholder="default handler" />
@@ -57,9 +61,18 @@ export function RebuildForm({ pipeline }: { readonly pipeline: string }): JSX.El
           ]}
           onChange={setUnfinished}
         />
+        <Choice
+          label="If a key lacks events"
+          value={incomplete}
+          options={[
+            ['leave', 'leave it as it is'],
+            ['allow', 'clear it, and lose their effects'],
+          ]}
+          onChange={setIncomplete}
+        />
       </div>
       <div class="tools">
-        <ChangeButton kind="main" onPress={plan}>
+        <ChangeButton kind="main" disabled={keys !== 'all' && text.trim() === ''} onPress={plan}>
           Show the plan
         </ChangeButton>
       </div>

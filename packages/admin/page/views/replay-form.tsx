@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { BookmarkResponse } from '@strandline/admin';
 import { startReplay, type LogTarget, type ReplayRequest } from '../actions/replays.ts';
 import { ChangeButton } from '../components/button.tsx';
@@ -7,6 +7,8 @@ import { Choice, Field } from '../components/field.tsx';
 import { Panel } from '../components/panel.tsx';
 
 type Kind = 'bookmark' | 'position' | 'time' | 'earliest' | 'table' | 'now';
+
+const NEEDS_TEXT: ReadonlySet<Kind> = new Set(['bookmark', 'position', 'time']);
 
 export function ReplayForm({
   pipeline,
@@ -16,11 +18,12 @@ export function ReplayForm({
 }: {
   readonly pipeline: string;
   readonly bookmarks: readonly BookmarkResponse[];
-  readonly bookmark: string | null;
+  /** The last press of “Replay from here”. It changes only the start, and keeps the other fields. */
+  readonly bookmark: { readonly name: string } | null;
   readonly onStarted: () => void;
 }): JSX.Element {
-  const [from, setFrom] = useState<Kind>(bookmark === null ? 'earliest' : 'bookmark');
-  const [fromText, setFromText] = useState(bookmark ?? '');
+  const [from, setFrom] = useState<Kind>('earliest');
+  const [fromText, setFromText] = useState('');
   const [to, setTo] = useState<Kind>('now');
   const [toText, setToText] = useState('');
   const [key, setKey] = useState('');
@@ -28,7 +31,14 @@ export function ReplayForm({
   const [handler, setHandler] = useState('');
   const [name, setName] = useState('');
   const [incomplete, setIncomplete] = useState<'refuse' | 'allow'>('refuse');
-  const start = async (dryRun: boolean): Promise<void> => {
+  const [unfinished, setUnfinished] = useState<'continue' | 'restart'>('continue');
+  useEffect(() => {
+    if (bookmark === null) return;
+    setFrom('bookmark');
+    setFromText(bookmark.name);
+  }, [bookmark]);
+  const isFilled = (kind: Kind, text: string): boolean => !NEEDS_TEXT.has(kind) || text.trim() !== '';
+  const start = async (): Promise<void> => {
     const request: ReplayRequest = {
       from: from === 'earliest' || from === 'table' ? 'earliest' : logPointOf(from, fromText),
       ...(from === 'table' ? { fromTable: true } : {}),
@@ -38,7 +48,7 @@ export function ReplayForm({
       ...(type === '' ? {} : { type }),
       ...(handler === '' ? {} : { handler }),
       ...(name === '' ? {} : { as: name }),
-      ...(dryRun ? { dryRun: true } : {}),
+      ...(unfinished === 'restart' ? { restart: true } : {}),
     };
     if (await startReplay(pipeline, request)) onStarted();
   };
@@ -96,17 +106,29 @@ export function ReplayForm({
             label="If events are missing"
             value={incomplete}
             options={[
-              ['refuse', 'do not rebuild'],
+              ['refuse', 'do not replay'],
               ['allow', 'replay anyway'],
             ]}
             onChange={setIncomplete}
           />
+          <Choice
+            label="If a replay is unfinished"
+            value={unfinished}
+            options={[
+              ['continue', 'continue it'],
+              ['restart', 'start over'],
+            ]}
+            onChange={setUnfinished}
+          />
         </form>
         <div class="tools">
-          <ChangeButton kind="main" onPress={() => start(false)}>
+          <ChangeButton
+            kind="main"
+            disabled={!isFilled(from, fromText) || !isFilled(to, toText)}
+            onPress={start}
+          >
             Replay
           </ChangeButton>
-          <ChangeButton onPress={() => start(true)}>Dry run (count only)</ChangeButton>
         </div>
       </Panel>
     </div>
@@ -126,7 +148,7 @@ function LogPointField({
   readonly bookmarks: readonly BookmarkResponse[];
   readonly onInput: (value: string) => void;
 }): JSX.Element | null {
-  if (kind === 'earliest' || kind === 'table' || kind === 'now') return null;
+  if (!NEEDS_TEXT.has(kind)) return null;
   if (kind === 'bookmark') {
     const names = bookmarks.map(({ name }) => name);
     const options = ['', ...names].map((name) => [name, name === '' ? 'select a bookmark' : name] as const);

@@ -14,6 +14,7 @@ import { now, readOnly } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
 import { withButtons } from '../text/buttons.ts';
 import { amount, bytes, count, percent, rate } from '../text/numbers.ts';
+import { keysText } from '../text/replay-plan.ts';
 import { ago, clock, span } from '../text/times.ts';
 import { RebuildForm } from './rebuild-form.tsx';
 import { ReplayForm } from './replay-form.tsx';
@@ -32,18 +33,18 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineResponse 
     (signal) => get<{ replays: readonly ReplayResponse[] }>(pipelinePath(name, '/replays'), {}, signal),
     1_000,
   );
-  const [from, setFrom] = useState<string | null>(null);
+  const [from, setFrom] = useState<{ readonly name: string } | null>(null);
   const known = bookmarks.data?.bookmarks ?? [];
+  // A dry run has only made a plan, which its dialog has shown.
+  const runs = replays.data?.replays.filter(({ dryRun }) => !dryRun);
   return (
     <>
       <PageTitle title="Bookmarks and replays" />
       <Panel title="Replays">
         <ProblemBox problem={replays.problem} />
-        {replays.data?.replays.length === 0 && (
-          <EmptyState>No replays have been started through this process.</EmptyState>
-        )}
+        {runs?.length === 0 && <EmptyState>No replays have been started through this process.</EmptyState>}
         <ul class="replays">
-          {(replays.data?.replays ?? []).map((replay) => (
+          {(runs ?? []).map((replay) => (
             <ReplayRow key={replay.name} pipeline={name} replay={replay} />
           ))}
         </ul>
@@ -96,7 +97,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineResponse 
                           kind="main"
                           label={`Replay from ${bookmark.name}`}
                           onPress={() => {
-                            setFrom(bookmark.name);
+                            setFrom({ name: bookmark.name });
                             document.getElementById('replay-form')?.scrollIntoView();
                           }}
                         >
@@ -119,13 +120,7 @@ export function ReplaysView({ pipeline }: { readonly pipeline: PipelineResponse 
       </Panel>
       {!readOnly.value && <RebuildForm pipeline={name} />}
       {!readOnly.value && (
-        <ReplayForm
-          key={from ?? ''}
-          pipeline={name}
-          bookmarks={known}
-          bookmark={from}
-          onStarted={replays.refresh}
-        />
+        <ReplayForm pipeline={name} bookmarks={known} bookmark={from} onStarted={replays.refresh} />
       )}
     </>
   );
@@ -140,9 +135,12 @@ function ReplayRow({
 }): JSX.Element {
   const {
     name,
+    mode,
+    selection,
     state,
-    dryRun,
     events,
+    plannedEvents,
+    keyCounts,
     skipped,
     passedOver,
     heldKeys,
@@ -157,11 +155,18 @@ function ReplayRow({
     remaining,
     duration,
     error,
+    failure,
   } = replay;
+  const share = `${percent(progress)} of the ${keyCounts === undefined ? 'log' : 'keys'}`;
+  const handled =
+    state !== 'completed' && plannedEvents !== undefined && events <= plannedEvents
+      ? `${count(events)} of ${amount(plannedEvents, 'event')}`
+      : `${amount(events, 'event')}${state === 'completed' || plannedEvents !== undefined ? '' : `, ${share}`}`;
   return (
     <li>
       <p>
-        <strong>{name}</strong> <StateBadge state={state} /> {dryRun && <span class="dim">dry run</span>}
+        <strong>{name}</strong> <StateBadge state={state} />{' '}
+        <UntrustedText text={`${mode} of ${keysText(selection?.keys ?? null, selection?.count ?? 0)}`} />
       </p>
       <progress
         aria-label={`Progress of ${name}`}
@@ -169,8 +174,7 @@ function ReplayRow({
         value={state === 'completed' ? 1 : (progress ?? 0)}
       />
       <p class="dim">
-        {percent(state === 'completed' ? 1 : progress)}, {count(events)} events, {count(skipped)} filtered
-        out, {count(retries)} retried, {rate(speed)}/s
+        {handled}, {count(skipped)} filtered out, {count(retries)} retried, {rate(speed)}/s
         {remaining !== null && state === 'running' && `, ${span(remaining)} remaining`}, {span(duration)}
         {state === 'running' && ' so far'}
       </p>
@@ -204,6 +208,11 @@ function ReplayRow({
         <p class="why">
           Rebuilt up to an event that has failed:{' '}
           <UntrustedText text={unsettledKeys.slice(0, LISTED_KEYS).join(', ')} />
+        </p>
+      )}
+      {failure !== undefined && (
+        <p class="why">
+          <UntrustedText text={`${failure.key === null ? '' : `Key ${failure.key}: `}${failure.message}`} />
         </p>
       )}
       {error !== null && (

@@ -89,6 +89,17 @@ export const pipelineDetailsSchema = pipelineSchema.extend({
         }),
       )
       .readonly(),
+    halfRebuilt: z
+      .array(
+        z.object({
+          key: z.string().nullable(),
+          handler: z.string().nullable(),
+          entry: z.string(),
+          at: z.string(),
+        }),
+      )
+      .readonly()
+      .describe('The keys that an abandoned or failed rebuild may have cleared; null stands for all keys'),
   }),
   letters: deadLetterCountsSchema.nullable(),
   lettersError: problemSchema
@@ -205,6 +216,7 @@ async function detailsOf(pipeline: Pipeline, deps: ApiDependencies) {
       paused: controls.paused,
       held: controls.held,
       replayHolds: splitHolds(controls.held).replays,
+      halfRebuilt: splitHolds(controls.held).halfRebuilt,
     },
     ...letters,
   };

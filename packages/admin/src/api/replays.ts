@@ -1,5 +1,5 @@
 import { within } from '@strandline/core/timing';
-import { parseTime, type LogTarget } from '@strandline/pipeline';
+import { parseTime, type LogTarget, type Replay } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
 import {
   addChange,
@@ -11,7 +11,8 @@ import {
   type ApiDependencies,
 } from './route-helpers.js';
 import { ReplayList, viewOf } from './replay-list.js';
-import { replaySchema } from './schemas.js';
+import { planIn } from './replay-plan.js';
+import { replaySchema } from './replay-schemas.js';
 
 /** Milliseconds for which a request waits for its plan. A later poll may reach another process. */
 const PLAN_WAIT = 5_000;
@@ -33,7 +34,13 @@ const selection = {
   handler: z.string().max(200).optional(),
   as: z.string().max(50).optional(),
   restart: z.boolean().optional(),
+  allowIncomplete: z.boolean().optional(),
+  fromTable: z.boolean().optional(),
   dryRun: z.boolean().optional(),
+  plan: z
+    .looseObject({ token: z.string() })
+    .optional()
+    .describe('The plan of a dry run with the same fields. Without it, the request plans and acts at once.'),
 };
 
 const timesSchema = z
@@ -42,6 +49,11 @@ const timesSchema = z
 
 export function addReplays(api: Api, deps: ApiDependencies): void {
   const replays = new ReplayList();
+  const started = async (pipeline: string, replay: Replay): Promise<z.infer<typeof replaySchema>> => {
+    const entry = replays.add(pipeline, replay);
+    if (replay.status().dryRun) await within(PLAN_WAIT, Promise.allSettled([replay.finished]));
+    return viewOf(entry);
+  };
   addRead(api, deps, {
     path: '/replays',
     tag,
@@ -53,26 +65,25 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
   addChange(api, deps, {
     path: '/replays',
     tag,
-    summary: 'Start a replay',
+    summary: 'Start a replay, which clears nothing; for its plan, start a dry run as for a rebuild',
     action: 'replay.start',
     body: {
       from: point.or(z.literal('earliest')),
       to: point.or(z.literal('now')).optional(),
       ...selection,
       type: z.string().max(1_024).optional(),
-      allowIncomplete: z.boolean().optional(),
-      fromTable: z.boolean().optional(),
     },
     response: replaySchema.extend({ times: timesSchema }),
     description: 'The running replay',
-    run: async (pipeline, input) => {
+    run: async (pipeline, { plan, ...input }) => {
       const times: z.infer<typeof timesSchema> = [];
       const range = {
         from: pinTime<'earliest'>(input.from, times),
         to: pinTime<'now'>(input.to ?? 'now', times),
         ...(input.keysChangedSince && { keysChangedSince: pinTime<never>(input.keysChangedSince, times) }),
       };
-      return { ...viewOf(replays.add(pipeline.name, await pipeline.replay({ ...input, ...range }))), times };
+      const replay = await pipeline.replay({ ...input, ...range, plan: plan && planIn(plan) });
+      return { ...(await started(pipeline.name, replay)), times };
     },
   });
   addChange(api, deps, {
@@ -89,15 +100,15 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
         .describe('An unfinished replay has this name. Without restart, the rebuild continues it.'),
     }),
     description: 'The running rebuild. It is listed and stopped as a replay is.',
-    run: async (pipeline, input) => {
+    run: async (pipeline, { plan, ...input }) => {
       const times: z.infer<typeof timesSchema> = [];
       const since = input.keysChangedSince && {
         keysChangedSince: pinTime<never>(input.keysChangedSince, times),
       };
       const saved = await pipeline.offsets.load(input.as ?? `${pipeline.name}-replay`);
-      const started = replays.add(pipeline.name, await pipeline.rebuild({ ...input, ...since }));
-      if (input.dryRun === true) await within(PLAN_WAIT, Promise.allSettled([started.replay.finished]));
-      return { ...viewOf(started), times, continues: saved !== null && input.restart !== true };
+      const rebuild = await pipeline.rebuild({ ...input, ...since, plan: plan && planIn(plan) });
+      const continues = saved !== null && input.restart !== true;
+      return { ...(await started(pipeline.name, rebuild)), times, continues };
     },
   });
   addChange(api, deps, {
@@ -112,17 +123,19 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
     response: replaySchema,
     description: 'The stopped replay',
     run: async (pipeline, { name, id }) => {
-      const started = replays
+      const named = replays
         .of(pipeline.name)
-        .find((one) => one.replay.name === name && (id ?? one.id) === one.id);
-      if (started === undefined)
+        .filter((one) => one.replay.name === name && (id ?? one.id) === one.id);
+      // A later dry run must not hide the run that is meant.
+      const found = named.find(({ replay }) => replay.status().state === 'running') ?? named[0];
+      if (found === undefined)
         throw new AdminError(
           'ADMIN_NOT_FOUND',
           'No replay with that name was started through this process.',
           'List the replays with GET /api/v1/pipelines/{pipeline}/replays.',
         );
-      await started.replay.stop();
-      return viewOf(started);
+      await found.replay.stop();
+      return viewOf(found);
     },
   });
 }

@@ -15,7 +15,6 @@ import type {
   offsetSchema,
   payloadSchema,
   pipelineSchema,
-  replaySchema,
   strandListSchema,
   strandSchema,
   stuckKeysSchema,
@@ -26,6 +25,8 @@ type WithDetails<T> = Omit<T, 'look'> & {
   readonly look: InstanceDetails;
   readonly report?: { readonly look?: InstanceDetails } | null;
 };
+
+import type { replaySchema } from './replay-schemas.js';
 
 export type PipelineResponse = WithDetails<z.infer<typeof pipelineSchema>>;
 export type PipelineDetailsResponse = WithDetails<z.infer<typeof pipelineDetailsSchema>>;

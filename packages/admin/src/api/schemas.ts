@@ -336,48 +336,6 @@ export const bookmarkSchema = z
   })
   .openapi('Bookmark');
 
-export const replaySchema = z
-  .object({
-    id: text.optional().describe('Unique to this start of the replay, also among processes'),
-    name: text,
-    state: text,
-    dryRun: z.boolean(),
-    from: text,
-    to: text,
-    complete: z.boolean(),
-    omissions: z.array(text).readonly(),
-    tableOrder: text.nullable(),
-    hasHistory: z.boolean(),
-    warnings: z
-      .array(text)
-      .readonly()
-      .optional()
-      .describe('About the request, and what the handler has done'),
-    position: text,
-    events: number,
-    skipped: number,
-    passedOver: number,
-    keyCounts: z.object({ total: number, replayed: number, incomplete: number }).optional(),
-    incompleteKeys: z
-      .array(z.object({ key: text, reason: text }))
-      .readonly()
-      .optional()
-      .describe('The first 1,000'),
-    unsettledKeys: z
-      .array(text)
-      .readonly()
-      .optional()
-      .describe('The first 1,000 keys that are rebuilt up to an event that has failed'),
-    heldKeys: number,
-    retries: number,
-    progress: number.nullable(),
-    rate: number,
-    remaining: number.nullable(),
-    duration: number,
-    error: z.object({ code: text, problem: text, remedy: text, ...remedyFields }).nullable(),
-  })
-  .openapi('Replay');
-
 export const findingSchema = z
   .object({
     check: text,
