@@ -99,7 +99,9 @@ export class LivePipeline {
     this.deadLetters = deadLetters
       ? new DeadLetterOperations(context, deadLetters, parking.limits, config.groups)
       : null;
-    this.control = new ControlOperations(context, (replay, isAbandoned) => recovery.release(config, replay, isAbandoned));
+    this.control = new ControlOperations(context, (replay, isAbandoned) =>
+      recovery.release(config, replay, isAbandoned),
+    );
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#retryAll = new RetryAll(context, this.deadLetters);
     this.#logins = new LoginWatch(config, log);

@@ -1,9 +1,4 @@
-import {
-  pasteable,
-  warning,
-  type HandlerContext,
-  type RemoteClearing,
-} from '@strandline/core';
+import { pasteable, warning, type HandlerContext, type RemoteClearing } from '@strandline/core';
 
 export type ReplayContext = Partial<Pick<HandlerContext, 'replay' | 'replayRun'>>;
 

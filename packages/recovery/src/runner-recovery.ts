@@ -44,7 +44,11 @@ import { HorizonKeeper } from './verify/horizon-keeper.js';
 import { readBy } from './verify/lost-events.js';
 import { OnGap } from './verify/on-gap.js';
 
-export const RECOVERY: Recovery = { forRunner: (runner) => new OwnerRecovery(runner), release, historyMarker };
+export const RECOVERY: Recovery = {
+  forRunner: (runner) => new OwnerRecovery(runner),
+  release,
+  historyMarker,
+};
 
 /**
  * Thrown from `claim` to interrupt the opening of a source on a server whose log has not been checked. The source

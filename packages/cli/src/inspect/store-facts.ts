@@ -1,5 +1,11 @@
 import { bytesText, type Order } from '@strandline/core';
-import type { FormerOffsetView, Instances, HalfRebuilt, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
+import type {
+  FormerOffsetView,
+  Instances,
+  HalfRebuilt,
+  ReplayHoldView,
+  StoreFacts,
+} from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { FailedQuery } from './query.js';
 

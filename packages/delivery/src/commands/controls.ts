@@ -2,7 +2,13 @@ import { advise, StrandlineError, type Controls, type HeldKey, type Order } from
 import type { Intervention, InterventionOptions } from '../session/interventions.js';
 import { editControls, type Edit } from '../state/change-controls.js';
 import { withHalfRebuilt } from '../state/half-rebuilt.js';
-import { entryKey, halfRebuiltBy, NAMED_HANDLERS, replayHolds, type ReplayHold } from '../state/replay-holds.js';
+import {
+  entryKey,
+  halfRebuiltBy,
+  NAMED_HANDLERS,
+  replayHolds,
+  type ReplayHold,
+} from '../state/replay-holds.js';
 import { problemOf } from '../support/errors.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
@@ -147,14 +153,17 @@ export class ControlOperations implements ControlClient {
     };
     const result = await this.#change((read) => {
       const next = edit(read);
-      return next && { ...next, held: withHalfRebuilt(next.held, halfRebuiltBy(holdsNamed(key, read), true)) };
+      return (
+        next && { ...next, held: withHalfRebuilt(next.held, halfRebuiltBy(holdsNamed(key, read), true)) }
+      );
     });
     const [, replay] = /^replay:([^:]+)/.exec((was as HeldKey | null)?.key ?? key) ?? [];
     if (replay === undefined) return { ...result, was };
     const { name, offsets } = this.#context;
     if (!result.changed) {
       const marks = halfRebuiltBy(holdsNamed(key, await offsets.controls.load(name + NAMED_HANDLERS)), false);
-      if (marks.length > 0) await this.#change(({ paused, held }) => ({ paused, held: withHalfRebuilt(held, marks) }));
+      if (marks.length > 0)
+        await this.#change(({ paused, held }) => ({ paused, held: withHalfRebuilt(held, marks) }));
       await editControls(offsets.controls, name + NAMED_HANDLERS, [], edit);
     }
     const wasHeld = (was as HeldKey | null) !== null;

@@ -119,7 +119,10 @@ const schema = z
     onMistake: z.enum(['warn', 'fail']).default('fail'),
     // `init` has written this into configs, also into `strandline.yaml`.
     onPartialReplay: z
-      .literal('refuse', 'is gone, because a replay never calls onReplayStart. Remove it, and use strandline rebuild to clear keys')
+      .literal(
+        'refuse',
+        'is gone, because a replay never calls onReplayStart. Remove it, and use strandline rebuild to clear keys',
+      )
       .optional(),
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),

@@ -17,7 +17,11 @@ export interface Recovery {
    *
    * @param isAbandoned is given that result. True also removes the replay's progress.
    */
-  release(config: PipelineConfig, replay: string, isAbandoned: (wasPinned: boolean) => boolean): Promise<boolean>;
+  release(
+    config: PipelineConfig,
+    replay: string,
+    isAbandoned: (wasPinned: boolean) => boolean,
+  ): Promise<boolean>;
   readonly historyMarker: HistoryMarker;
 }
 

@@ -1,4 +1,4 @@
-import type { Executor, Groups, SourceStream } from '@strandline/core';
+import type { Controls, Executor, Groups, SourceStream } from '@strandline/core';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { CallGate } from '../engine/call-gate.js';
 import type { Committer } from '../engine/committer.js';
@@ -24,6 +24,7 @@ export interface SessionView {
       'status' | 'isPaused' | 'awaitsInbox' | 'wasThrottled' | 'outageError' | 'failsAlone' | 'givesUp'
     > & { readonly groups: View<GroupGate, 'destinationOf' | 'troubles'> | null };
   };
+  readonly controls: { readonly current: Controls } | null;
   readonly halted: View<HaltedKeys, 'retryAt'>;
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
   readonly deadLetters: View<

@@ -119,7 +119,9 @@ export function heldBack({ paused, held }: Controls): {
   readonly all: boolean;
   readonly keys: ReadonlySet<string>;
 } {
-  const keys = held.filter((entry) => halfRebuiltOf(entry) === null).map((entry) => (replayHoldOf(entry) ?? entry).key);
+  const keys = held
+    .filter((entry) => halfRebuiltOf(entry) === null)
+    .map((entry) => (replayHoldOf(entry) ?? entry).key);
   return {
     all: paused !== null || keys.includes(undefined),
     keys: new Set(keys.filter((key) => key !== undefined)),

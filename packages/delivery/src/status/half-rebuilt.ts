@@ -26,7 +26,9 @@ export function* halfRebuiltProblems(
     yield problem(
       'KEYS_HALF_REBUILT',
       `an unfinished rebuild may have left ${which} half rebuilt${handler === null ? '' : ` for the handler ${handler}`}`,
-      { action: advise`Run ${rebuild}. For a key that you have corrected by hand, remove its mark instead, as with ${dismiss}` },
+      {
+        action: advise`Run ${rebuild}. For a key that you have corrected by hand, remove its mark instead, as with ${dismiss}`,
+      },
     );
   }
 }

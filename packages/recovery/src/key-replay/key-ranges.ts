@@ -70,7 +70,15 @@ export class KeyRanges {
     const outbox = !isOrigin || fromTable ? await openOutbox(this.#replay) : null;
     if (fromTable && outbox === null) throw noTable();
     try {
-      const range = { after, isOrigin, outbox, fromTable, isStrict: mode === 'rebuild', keys, keptUntil: until };
+      const range = {
+        after,
+        isOrigin,
+        outbox,
+        fromTable,
+        isStrict: mode === 'rebuild',
+        keys,
+        keptUntil: until,
+      };
       const older = await judgeOlderEvents(timeline, range);
       await older.rows?.join.close();
       const { omissions } = await coverage(timeline, { after, until }, at.kind === 'older row');

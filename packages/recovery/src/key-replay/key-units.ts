@@ -185,7 +185,11 @@ export class KeyUnits implements Units {
     await this.#group?.handover?.save((key) => !plan.pending.has(key));
     const starts = this.#group?.starts;
     if (starts !== undefined)
-      await unmarkRebuilt(config, request, (key) => key !== null && starts.isIntact(key) && !plan.pending.has(key));
+      await unmarkRebuilt(
+        config,
+        request,
+        (key) => key !== null && starts.isIntact(key) && !plan.pending.has(key),
+      );
     await plan.save();
     this.#isSaved = true;
   };
@@ -193,7 +197,15 @@ export class KeyUnits implements Units {
   readonly #claim: KeyGroupOptions['claim'] = async ({ watermark, identity }, until) => {
     const { config, request, plan } = this.#options;
     const { asked, server } = plan.settings;
-    const range = { asked, server, after: watermark, until, before: null, run: uuidv7(), mode: storedMode(request) };
+    const range = {
+      asked,
+      server,
+      after: watermark,
+      until,
+      before: null,
+      run: uuidv7(),
+      mode: storedMode(request),
+    };
     const seed = { identity: withRange(identity, range), watermark };
     const saved = await this.#loadOwnOffset();
     if (

@@ -45,7 +45,11 @@ export async function openPlan(
   if (range !== null && resumes && !isStored && range.asked !== asked)
     throw await unfinishedError(config, request, saved);
   const draft = (keys: readonly string[], settings: PlanSettings): KeyPlan =>
-    KeyPlan.draft(name, [...keys.filter((key) => held.has(key)), ...keys.filter((key) => !held.has(key))], settings);
+    KeyPlan.draft(
+      name,
+      [...keys.filter((key) => held.has(key)), ...keys.filter((key) => !held.has(key))],
+      settings,
+    );
   const server = await checkpointsOf(config)?.server?.();
   if (stored?.settings.asked === asked) {
     if (stored.settings.server === server) return stored;

@@ -31,8 +31,7 @@ import type { OpenedUnits, Unit, Units, UnitsRequest } from './unit-loop.js';
 export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits> {
   const { config, request, signal, log, tally, isDeployment } = replay;
   const isRebuild = request.mode === 'rebuild';
-  if (obeysHolds(request) && (isRebuild || !request.dryRun))
-    announceHolds(replay, await keysHeldIn(config));
+  if (obeysHolds(request) && (isRebuild || !request.dryRun)) announceHolds(replay, await keysHeldIn(config));
   const clears = clearsKeys(request);
   if (isRebuild) await requireEvents(replay);
   const hold = await holdFor(replay);
@@ -183,7 +182,9 @@ async function requireEvents(replay: UnitsRequest): Promise<void> {
   // An incomplete range has a refusal of its own.
   if (tally.events > 0 || opened.omissions.length > 0) return;
   const problem = `The key has no event${key === key.trim() ? '' : ' with these spaces around it'}, so nothing was cleared.`;
-  throw new PipelineError('REPLAY_INCOMPLETE', problem, 'Write the key exactly as its events have it.', { key });
+  throw new PipelineError('REPLAY_INCOMPLETE', problem, 'Write the key exactly as its events have it.', {
+    key,
+  });
 }
 
 /**

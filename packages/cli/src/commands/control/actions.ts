@@ -84,19 +84,25 @@ export async function release(
   let text = `${released}. It had been held ${orderText(was)}`;
   if (halfRebuilt.length > 0) text = `Removed the mark ${printable(key)} of pipeline ${pipeline}.`;
   for (const { replay } of replays)
-    text = `${released}, which abandons the replay ${replay}.\n${halfRebuiltText(await client.controls(), pipeline)}`.trimEnd();
+    text =
+      `${released}, which abandons the replay ${replay}.\n${halfRebuiltText(await client.controls(), pipeline)}`.trimEnd();
   await answer(streams, options, { pipeline, was, changed }, text);
 }
 
 function halfRebuiltText({ held }: Controls, pipeline: string): string {
   const marks = splitHolds(held).halfRebuilt;
   const lines = marks.slice(0, EXPLAINED_KEYS).map(({ key, handler }) => {
-    const options = [...(key === null ? [] : [`--key=${shortKey(key)}`]), ...(handler === null ? [] : ['--handler', handler])];
+    const options = [
+      ...(key === null ? [] : [`--key=${shortKey(key)}`]),
+      ...(handler === null ? [] : ['--handler', handler]),
+    ];
     const which = key === null ? 'All keys' : `Key ${printable(shortKey(key))}`;
     return `${which} may be half rebuilt. Run ${commandHint(pipeline, 'rebuild', ...options)}.\n`;
   });
   const omitted = marks.length - lines.length;
-  return lines.join('') + (omitted === 0 ? '' : `So may ${amount(omitted, 'further key')}, which --json lists.\n`);
+  return (
+    lines.join('') + (omitted === 0 ? '' : `So may ${amount(omitted, 'further key')}, which --json lists.\n`)
+  );
 }
 
 async function notHeldError(

@@ -43,7 +43,9 @@ function planTable({ name, plan, keyCounts }: ReplaySummary, handler: string | u
   if (plan === undefined) return '';
   const { clears, keys, events, unfinished } = plan;
   const cleared =
-    keys === null ? 'all keys' : `${String(keys.length)} of ${amount(keyCounts?.total ?? keys.length, 'key')}`;
+    keys === null
+      ? 'all keys'
+      : `${String(keys.length)} of ${amount(keyCounts?.total ?? keys.length, 'key')}`;
   const waits = keyCounts === undefined ? 'wait until it has finished' : "wait during their key's turn";
   return `Plan:\n${table([
     ['clear', clears ? cleared : 'nothing'],
@@ -62,7 +64,8 @@ function keysText({ keys }: ReplayPlan): string {
   const more = keys.length - NAMED_KEYS;
   const named = keys.slice(0, NAMED_KEYS).map((key) => visible(key));
   return (
-    [...named, ...(more > 0 ? [`and ${String(more)} more, which --dry-run --json lists`] : [])].join(', ') || 'none'
+    [...named, ...(more > 0 ? [`and ${String(more)} more, which --dry-run --json lists`] : [])].join(', ') ||
+    'none'
   );
 }
 
@@ -87,11 +90,7 @@ function list(head: string, counted: readonly NamedCount[]): string {
 }
 
 /** The warning about a range that lacks events, and the order of table rows. */
-function previewText({
-  omissions = [],
-  tableOrder = null,
-  warnings = [],
-}: Partial<ReplayPreview>): string {
+function previewText({ omissions = [], tableOrder = null, warnings = [] }: Partial<ReplayPreview>): string {
   return [
     ...warnings.map((warning) => `Warning: ${warning}`),
     ...(omissions.length === 0 ? [] : ['Warning: this replay is incomplete.']),

@@ -85,7 +85,8 @@ export class Handover {
   /** Null unless the request is a rebuild of a pipeline with a history and a table. Call it once the hold is confirmed. */
   static async open(options: HandoverOptions): Promise<Handover | null> {
     const { config, request } = options;
-    const lists = request.mode === 'rebuild' && config.partitioned === undefined ? listsOf(config) : undefined;
+    const lists =
+      request.mode === 'rebuild' && config.partitioned === undefined ? listsOf(config) : undefined;
     if (lists === undefined || (await config.history?.store.state(config.name)) === null) return null;
     const handover = new Handover(options, lists);
     await handover.#load();

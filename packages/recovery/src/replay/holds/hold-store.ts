@@ -1,10 +1,5 @@
 import type { Controls, HeldKey, InstanceReport, Logger, PipelineOffsets } from '@strandline/core';
-import {
-  editControls,
-  InstanceReporter,
-  NAMED_HANDLERS,
-  type Session,
-} from '@strandline/delivery';
+import { editControls, InstanceReporter, NAMED_HANDLERS, type Session } from '@strandline/delivery';
 import { z } from 'zod';
 import { endSchema, startSchema } from '../request/options.js';
 

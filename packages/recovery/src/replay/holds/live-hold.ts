@@ -23,7 +23,15 @@ import {
   type InstanceReporter,
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
-import { editHolds, heartbeatOf, heartbeats, noteOf, noteText, withNote, type ReplayHost } from './hold-store.js';
+import {
+  editHolds,
+  heartbeatOf,
+  heartbeats,
+  noteOf,
+  noteText,
+  withNote,
+  type ReplayHost,
+} from './hold-store.js';
 import { LiveHandlers } from './live-handlers.js';
 import type { ReplayRequest } from '../request/options.js';
 import { storedMode } from '../request/range.js';

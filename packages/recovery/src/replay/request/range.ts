@@ -64,9 +64,7 @@ export function withRange(
 }
 
 export function withoutRange(identity: SourceIdentity): SourceIdentity {
-  return Object.fromEntries(
-    Object.entries(identity).filter(([name]) => !FIELDS.includes(name)),
-  );
+  return Object.fromEntries(Object.entries(identity).filter(([name]) => !FIELDS.includes(name)));
 }
 
 /** The mode to store with the range of this request. */

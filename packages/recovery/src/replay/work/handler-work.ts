@@ -60,7 +60,8 @@ export class HandlerWork implements ReplayWork {
     const { config, request, stream, log, shared, group, handover } = options;
     const { run } = savedRange(stream.offset, request.name);
     const rebuilds = request.isLive && clearsKeys(request) ? config.name : null;
-    const ofRebuild = request.mode === 'rebuild' && request.former !== 'lenient' && { isRebuild: true as const };
+    const ofRebuild = request.mode === 'rebuild' &&
+      request.former !== 'lenient' && { isRebuild: true as const };
     this.#skippedLive = new SkippedLive(config, log);
     this.#warnings = new HandlerWarnings(options, stream, options.tally);
     const counted = handover?.guard(this.#counted()) ?? this.#counted();
