@@ -163,6 +163,7 @@ export class OwnerRecovery implements RunnerRecovery {
       historyMark: history.historyMark,
       rebuilt: this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b)),
       erased: await new Erasures(config, stream.identity).forOwner(),
+      noteLate: history.owned.late?.addKeysOf,
       recorderFor: (context) => new HistoryRecorder(context, history),
     };
   }

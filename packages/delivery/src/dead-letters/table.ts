@@ -169,9 +169,10 @@ export class DeadLetterTable {
 
   handled(letters: readonly DeadLetter[]): Promise<DeadLetterResult | null> {
     const removes = letters.length >= BULK && letters.every(({ event }) => this.#isSettled(event.position));
-    return this.write((store, fence) =>
-      removes ? store.remove(fence, letters) : store.handled(fence, letters),
-    );
+    return this.write(async (store, fence) => {
+      await this.#context.noteLate?.(letters.map(({ event }) => event));
+      return removes ? store.remove(fence, letters) : store.handled(fence, letters);
+    });
   }
 
   reportStored(key: string, reason: StoredReason, events: readonly OutboxEvent[]): void {

@@ -11,6 +11,8 @@ export interface Recording {
   readonly rebuilt: Rebuilt | undefined;
   /** Undefined unless something was erased before the claim. */
   readonly erased: Erased | undefined;
+  /** Only with an outbox table. */
+  readonly noteLate?: SessionContext['noteLate'];
   recorderFor(context: SessionContext): Recorder;
 }
 

@@ -83,6 +83,8 @@ export interface ContextOptions {
   /** In a replay, its handler as the user gave it. Default: the pipeline's own. */
   readonly userHandler?: object | undefined;
   readonly erased?: Erased | undefined;
+  /** Stores when the events of these dead letters were handled. It is called before the letters are marked as handled. */
+  readonly noteLate?: ((events: readonly OutboxEvent[]) => Promise<void>) | undefined;
   /** Whether a failure of the event is expected. It then gets no retry, and is no sign of an outage. */
   readonly expectsFailure?: (event: OutboxEvent) => boolean;
 }
@@ -97,6 +99,7 @@ export class SessionContext {
   readonly shared: SharedLimits | undefined;
   readonly expectsFailure: ContextOptions['expectsFailure'];
   readonly erased: Erased | undefined;
+  readonly noteLate: ContextOptions['noteLate'];
   /** Set if the handler is an inbox whose events share transactions. */
   readonly sharing: Sharing | null;
   readonly executor: Executor;
@@ -124,6 +127,7 @@ export class SessionContext {
     this.happenings = options.happenings ?? new Happenings();
     this.shared = shared;
     this.erased = options.erased;
+    this.noteLate = options.noteLate;
     this.expectsFailure = options.expectsFailure;
     const waiter = { wake: signals.dispatch };
     const storedConcurrency = config.parking.concurrency;

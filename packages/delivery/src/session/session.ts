@@ -78,7 +78,7 @@ export class Session implements SessionView {
     const { background, onReplayHold } = options;
     const rebuilt = recording?.rebuilt;
     const context = new SessionContext(
-      { ...options, erased: recording?.erased },
+      { ...options, erased: recording?.erased, noteLate: recording?.noteLate },
       {
         dispatch: this.#dispatch,
         settled: this.#settled,

@@ -11,6 +11,7 @@ import { Erasures } from './erasures.js';
 import { isUnexpired } from './expired-keys.js';
 import { ExpiredKeysWriter } from './expired-keys-writer.js';
 import { isVoid } from './generations.js';
+import { expireLateEvents } from './late-keys.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
@@ -19,6 +20,8 @@ import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
 const INTERVAL = 60_000;
+/** Milliseconds between removals of the lists of late events, each of which covers a day. */
+const LATE_INTERVAL = 3_600_000;
 /** The remembered ids that one query checks. Each round checks at least one such page. */
 const SWEEP_PAGE = 2_000;
 
@@ -46,6 +49,7 @@ export class Expiry {
   /** Whether the list of keys may lag behind the spans. An earlier release may have expired entries before this session. */
   #isListDue: boolean;
   #isConverting = false;
+  #lateDueAt = 0;
 
   constructor(context: ExpiryContext, owned: OwnedHistory, signal: AbortSignal) {
     this.#signal = signal;
@@ -78,6 +82,7 @@ export class Expiry {
         await pinHeldKeys(config);
         // Sweeping twice as many ids as were added keeps those of deleted rows from piling up.
         await this.#sweep(2 * (await this.#expire()));
+        await this.#expireLate();
         await this.#compact(performance.now() + interval);
       } catch (error) {
         if (!this.#isStopped())
@@ -87,6 +92,14 @@ export class Expiry {
       this.#outbox = null;
       await pause(interval, this.#signal);
     }
+  }
+
+  async #expireLate(): Promise<void> {
+    const { config } = this.#context;
+    const lists = listsOf(config);
+    if (lists === undefined || config.history === undefined || Date.now() < this.#lateDueAt) return;
+    await expireLateEvents(lists, config.name, config.history.retention);
+    this.#lateDueAt = Date.now() + LATE_INTERVAL;
   }
 
   /** Returns how many ids it has remembered. */

@@ -61,6 +61,7 @@ export class LogWriter {
       if (existing === undefined) {
         if (part.length > 0 || meetsLimit || !this.isCovered) await this.#append(part, end);
       } else if ((await this.#matches(existing, part, end)) || (await this.#areOnlyShifted(part))) {
+        await this.#history.late?.add(Array.from(part, ({ id }) => id));
         this.#span = existing.id;
       } else {
         await this.#mismatched(existing);

@@ -20,6 +20,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
+import { beginNoting, type LateEvents } from './late-keys.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
@@ -60,11 +61,12 @@ export async function claimHistory(
   { store, ...settings }: HistoryConfig,
   fence: { readonly pipeline: string; readonly epoch: number },
   log: FollowedLog,
+  late?: LateEvents,
 ): Promise<OwnedHistory> {
   const state = await store.claim(fence, settings);
   if (state === 'fenced')
     throw new OwnershipLostError('A newer owner has claimed the history of this pipeline.');
-  const owned = new OwnedHistory({ store, fence, state }, await store.pendingIds(fence.pipeline), log);
+  const owned = new OwnedHistory({ store, fence, state, late }, await store.pendingIds(fence.pipeline), log);
   const marked = log.marks.reduce((spans, offset) => withMark(spans, offset, log.compare), owned.spans);
   const end = recordedEnd(marked);
   let spans = end === null ? marked : rebased(marked, await log.relationTo(end), log);
@@ -105,7 +107,12 @@ export async function openHistory(
       return stream.identity;
     },
   };
-  const owned = await claimHistory(config.history, { pipeline: storedAs(config), epoch }, log);
+  const lists = listsOf(config);
+  await lists?.prepare();
+  const fence = { pipeline: storedAs(config), epoch };
+  const late =
+    lists && config.partition === undefined ? await beginNoting(lists, config.history, fence) : undefined;
+  const owned = await claimHistory(config.history, fence, log, late);
   const { at, isCommitted } = decodeProgress(stream.offset);
   const found =
     at.kind === 'log'
@@ -118,8 +125,6 @@ export async function openHistory(
     ...owned.newSpan(watermark),
     ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
   };
-  const lists = listsOf(config);
-  await lists?.prepare();
   const notes = await HistoryNotes.read(lists, config.name);
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);

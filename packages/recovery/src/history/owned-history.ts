@@ -9,6 +9,7 @@ import {
 } from '@strandline/core';
 import { PipelineError, type CompleteHistory } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
+import { LATE_AFTER, type LateEvents } from './late-keys.js';
 import { withSource } from './spans.js';
 import { UnsettledIds } from './unsettled-ids.js';
 
@@ -22,6 +23,8 @@ import { UnsettledIds } from './unsettled-ids.js';
 export class OwnedHistory {
   readonly store: CompleteHistory;
   readonly fence: HistoryFence;
+  /** Undefined for a source without a table. */
+  readonly late: LateEvents | undefined;
   spans: readonly HistorySpan[];
   /** The ids of the events that the session has not settled, as of `noteUnsettled`. */
   readonly unsettled = new UnsettledIds();
@@ -29,18 +32,24 @@ export class OwnedHistory {
   #revision: number;
   /** The ids that earlier sessions have marked as pending, and that this session has not read again. */
   readonly #inherited: Set<string>;
-  /** The pending ids that this session has read. It therefore learns when their events settle. */
-  readonly #pending = new Set<string>();
+  /** The pending ids that this session has read, and so learns when their events settle, each with the time of its mark. */
+  readonly #pending = new Map<string, number>();
   /** The ids in `#pending` whose events may have settled. */
   readonly #ended = new Set<string>();
 
   constructor(
-    claimed: { readonly store: CompleteHistory; readonly fence: HistoryFence; readonly state: HistoryState },
+    claimed: {
+      readonly store: CompleteHistory;
+      readonly fence: HistoryFence;
+      readonly state: HistoryState;
+      readonly late?: LateEvents | undefined;
+    },
     pending: readonly string[],
     stream: Pick<SourceStream, 'identity'>,
   ) {
     this.store = claimed.store;
     this.fence = claimed.fence;
+    this.late = claimed.late;
     this.spans = claimed.state.spans;
     this.#revision = claimed.state.revision;
     this.#inherited = new Set(pending);
@@ -66,7 +75,7 @@ export class OwnedHistory {
     if (this.#inherited.size === 0) return;
     for (const { id } of entries) {
       if (!this.#inherited.delete(id)) continue;
-      this.#pending.add(id);
+      this.#pending.set(id, 0);
       this.#ended.add(id);
     }
   }
@@ -126,8 +135,11 @@ export class OwnedHistory {
     pending: readonly string[],
   ): Promise<void> {
     const settled = this.#settled();
+    const now = Date.now();
+    const late = settled.filter((id) => now - (this.#pending.get(id) ?? 0) > LATE_AFTER);
+    if (late.length > 0) await this.late?.add(late);
     // Before the write: if its outcome is unknown, the marks must still be cleared later.
-    for (const id of pending) this.#pending.add(id);
+    for (const id of pending) if (!this.#pending.has(id)) this.#pending.set(id, now);
     const result = await this.store.write(this.fence, {
       revision: this.#revision,
       spans,

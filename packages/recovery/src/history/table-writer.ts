@@ -46,6 +46,7 @@ export class TableWriter {
     const history = { store, spans, pipeline: fence.pipeline, compare: this.#compare };
     const own = { span: this.#span.id, isRepair: this.#isRepair, types: this.#types };
     const fresh = mayRepeat || this.#isRepair ? await withoutRecorded(history, [...entries], own) : entries;
+    if (fresh.length < entries.length) await this.#history.late?.add(Array.from(entries, ({ id }) => id));
     const last = fresh.at(-1);
     if (last !== undefined) await this.#extend(fresh, last.position);
     if (this.#isRepair) for (const { id } of entries) this.#types.delete(id);

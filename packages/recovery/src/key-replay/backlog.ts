@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { Bookmark, IdListStore, OffsetSeed } from '@strandline/core';
+import type { Bookmark, DeadLetter, IdListStore, OffsetSeed } from '@strandline/core';
 import {
   deadLetterPages,
   loadProgress,
@@ -20,7 +20,7 @@ import { withTakenAt } from '../replay/request/targets.js';
  * include the key of event 5.
  *
  * Such an event either follows the saved offset, because it is unread, held or being retried, or is a dead letter.
- * Neither leaves a trace once the event is handled, so the offset and the keys with dead letters are noted when a
+ * The offset and the keys with dead letters are noted when a
  * bookmark is created. The note is in the SQL store, because the offset store must not hold keys.
  */
 export interface Backlog {
@@ -29,11 +29,12 @@ export interface Backlog {
   /** The keys that had dead letters. */
   readonly keys: readonly string[];
   /**
-   * Set if no backlog was noted for the point: its time, in ISO 8601. The entries that the history has written since
-   * then stand in for the backlog. They can miss an event: if 6 had settled by then and 5 had not, the entry of 5 was
-   * written earlier, with that of 6.
+   * Set if no backlog was noted for the point: its time, in ISO 8601. Its events have been handled late since, as
+   * `history/late-keys.ts` explains, or are in the present backlog.
    */
   readonly since: string | null;
+  /** When the backlog was noted. An offset that was moved back since brings further events. */
+  readonly notedAt?: string;
 }
 
 const NONE: Backlog = { offset: null, keys: [], since: null };
@@ -51,6 +52,43 @@ export async function backlogAt(
   return (await load(lists, name, bookmark)) ?? { ...NONE, since: bookmark.createdAt };
 }
 
+/** `backlogAt`, with the present backlog if none was noted. A crash may have kept an event in that although it was handled. */
+export async function backlogFor(
+  target: LogTarget,
+  config: ProgressConfig,
+  lists: IdListStore,
+  signal: AbortSignal,
+): Promise<Backlog> {
+  const past = await backlogAt(target, config, lists);
+  const { since } = past;
+  if (since === null) return past;
+  const mayBeHandled = ({ state, failure }: DeadLetter): boolean =>
+    state === 'waiting' || Date.parse(failure?.lastFailedAt ?? '') >= Date.parse(since);
+  const now = await presentBacklog(config, new Date().toISOString(), mayBeHandled, signal);
+  return { offset: past.offset ?? now?.offset ?? null, keys: [...past.keys, ...(now?.keys ?? [])], since };
+}
+
+/** Null if the pipeline has never run, so that the tables may not exist. */
+async function presentBacklog(
+  config: ProgressConfig,
+  at: string,
+  counts: (letter: DeadLetter) => boolean,
+  signal: AbortSignal,
+): Promise<Omit<Backlog, 'since'> | null> {
+  // Read the offset before the dead letters. The offset passes an event only once it is handled or stored as a dead
+  // letter, so an event that is parked between the two reads is not missed.
+  const { offset: saved, owner } = await loadProgress(config);
+  if (config.deadLetters === undefined || (saved === null && owner === null)) return null;
+  const keys = new Set<string>();
+  for await (const page of deadLetterPages(config.deadLetters, config.name, signal, { content: false }))
+    for (const letter of page) if (counts(letter)) keys.add(letter.event.key);
+  const offset = saved && {
+    watermark: saved.watermark,
+    identity: withTakenAt(withoutRecords(saved.identity), at),
+  };
+  return { offset, keys: [...keys] };
+}
+
 /**
  * Notes the backlog of a new bookmark. The present backlog also serves for a bookmark in the past: an event that is
  * unsettled now was unsettled then too, or is newer.
@@ -64,23 +102,14 @@ export async function saveBacklog(
   at: LogTarget | 'earliest' | 'now',
   signal: AbortSignal,
 ): Promise<void> {
-  // Read the offset before the dead letters. The offset passes an event only once it is handled or stored as a dead
-  // letter, so an event that is parked between the two reads is not missed.
-  const { offset: saved, owner } = await loadProgress(config);
-  // The pipeline has never run, so the tables may not exist.
-  if (config.deadLetters === undefined || (saved === null && owner === null)) return;
+  const isOpen = ({ state }: DeadLetter): boolean => state === 'waiting' || state === 'skipped';
+  const now = await presentBacklog(config, createdAt, isOpen, signal);
+  if (now === null) return;
   const past = await backlogAt(at, config, lists);
-  const keys = new Set(past.keys);
-  for await (const page of deadLetterPages(config.deadLetters, config.name, signal, { content: false }))
-    for (const { state, event } of page) if (state === 'waiting' || state === 'skipped') keys.add(event.key);
   const list = listOf(lists, config.name, name);
-  const pages = await list.write([[...keys]]);
-  const offset = saved && {
-    watermark: saved.watermark,
-    identity: withTakenAt(withoutRecords(saved.identity), createdAt),
-  };
-  const since = past.since ?? (saved === null ? createdAt : null);
-  await list.writeNote({ createdAt, offset: past.offset ?? offset, since, pages });
+  const pages = await list.write([[...new Set([...past.keys, ...now.keys])]]);
+  const since = past.since ?? (now.offset === null ? createdAt : null);
+  await list.writeNote({ createdAt, offset: past.offset ?? now.offset, since, pages });
 }
 
 export function removeBacklog(lists: IdListStore, pipeline: string, bookmark: string): Promise<void> {
@@ -93,7 +122,9 @@ async function load(lists: IdListStore, pipeline: string, bookmark: Bookmark): P
   if (note?.createdAt !== bookmark.createdAt) return null;
   const pages: (readonly string[])[] = [];
   for await (const page of list.pages(note.pages)) pages.push(page);
-  return pages.length < note.pages ? null : { offset: note.offset, since: note.since, keys: pages.flat() };
+  return pages.length < note.pages
+    ? null
+    : { offset: note.offset, since: note.since, keys: pages.flat(), notedAt: note.createdAt };
 }
 
 /** A bookmark's name can be longer than a list's, and MySQL compares those without regard to case. */

@@ -1,5 +1,6 @@
-import { warning, type LogReader, type LogStart, type Position } from '@strandline/core';
+import type { LogReader, LogStart, Position } from '@strandline/core';
 import { isLogPosition, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
+import { LATE_AFTER } from '../history/late-keys.js';
 import { Restorer } from '../history/restore.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
@@ -12,10 +13,7 @@ import { refuseDuringRepair, startIn } from '../replay/reading/recorded-log.js';
 import { isReleased, keepLog, skippingTo } from '../replay/reading/released-log.js';
 import { timelinePosition } from '../replay/reading/replay-start.js';
 import type { Backlog } from './backlog.js';
-
-const NOT_NOTED =
-  'Nothing records which keys were held, retrying or parked at that time, so such a key may be missed unless it has a later event.';
-const NAME_THEM = 'Name those keys in a file. A bookmark that is created before a deploy records them.';
+import { keysHandledLate } from './handled-late.js';
 
 /** A point in the commits, and the earlier events that were not handled by then. */
 export interface ChangePoint {
@@ -33,11 +31,6 @@ export async function* changedKeys(
   omissions: Omissions,
 ): AsyncGenerator<readonly string[]> {
   const { request } = timeline;
-  if (point.backlog.since !== null)
-    request.opening.log.warn(
-      { since: point.backlog.since, ...warning('REPLAY_INCOMPLETE', NAME_THEM) },
-      NOT_NOTED,
-    );
   try {
     yield* keysAfter(timeline, point, omissions, null);
   } catch (error) {
@@ -46,7 +39,12 @@ export async function* changedKeys(
     const current = await Timeline.read(request, await request.source.inspect(request.opening));
     yield* keysAfter(current, point, omissions, kept);
   }
-  yield* withDeadLetters(timeline, point.backlog);
+  const { keys, since, notedAt } = point.backlog;
+  const time = since ?? notedAt;
+  const late = time === undefined ? null : await keysHandledLate(timeline, Date.parse(time));
+  // A noted backlog has the keys that the doubts are about.
+  if (since !== null) omissions.sentences.push(...(late?.doubts ?? []));
+  yield* withKeyless(timeline, [...keys, ...(late?.keys ?? [])]);
 }
 
 async function* keysAfter(
@@ -90,7 +88,8 @@ async function rangesOf(timeline: Timeline, { from, backlog }: ChangePoint): Pro
     const watermark = repairOf(offset.watermark)?.log ?? offset.watermark;
     ranges.push({ after: await timelinePosition(timeline, { ...offset, watermark }), until });
   }
-  if (since !== null) ranges.push({ after: (await timeline.oldest(Date.parse(since))).position, until });
+  if (since !== null)
+    ranges.push({ after: (await timeline.oldest(Date.parse(since) - LATE_AFTER)).position, until });
   const inPresent = ranges.filter(({ after }) => isLogPosition(after));
   // If two ranges begin together, take the backlog's. The other may have a start time, which could leave out a repair's
   // rows.
@@ -107,11 +106,8 @@ async function commitsAfter(timeline: Timeline, from: LogStart): Promise<Positio
   return (found?.beforeEntry === null ? found.after : null) ?? (await startIn(timeline, from)).position;
 }
 
-/**
- * The keys that had dead letters at the point. If a dead letter had no key, also the present keys of all rows that were
- * recorded without one.
- */
-async function* withDeadLetters(timeline: Timeline, { keys }: Backlog): AsyncGenerator<readonly string[]> {
+/** The keys of the backlog. If one of its events had no key, also the present keys of all rows that were recorded without one. */
+async function* withKeyless(timeline: Timeline, keys: readonly string[]): AsyncGenerator<readonly string[]> {
   yield keys.filter((key) => key !== UNKNOWN_KEY);
   if (!keys.includes(UNKNOWN_KEY)) return;
   const { position: after } = await timeline.oldest(0);

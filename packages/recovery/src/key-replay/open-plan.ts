@@ -10,7 +10,7 @@ import { startIn, tableStart } from '../replay/reading/recorded-log.js';
 import type { FirstPosition } from '../replay/reading/replay-start.js';
 import { resolveRange } from '../replay/reading/requested-range.js';
 import { resolveTarget, startOf, targetText } from '../replay/request/targets.js';
-import { backlogAt } from './backlog.js';
+import { backlogFor } from './backlog.js';
 import { changedKeys, type ChangePoint } from './changed-keys.js';
 import { digestOf, KeyPlan, type PlanSettings } from './plan.js';
 
@@ -82,7 +82,7 @@ async function askedText({ config, request }: OpenReplayRequest): Promise<string
 }
 
 async function listKeys(
-  { config, request, log }: OpenReplayRequest,
+  { config, request, signal, log }: OpenReplayRequest,
   timeline: Timeline,
   lists: IdListStore,
   omissions: Omissions,
@@ -98,7 +98,7 @@ async function listKeys(
   }
   const point = async (since: LogTarget): Promise<ChangePoint> => ({
     from: startOf(await resolveTarget(since, config), timeline.state),
-    backlog: await backlogAt(since, config, lists),
+    backlog: await backlogFor(since, config, lists, signal),
   });
   const { plan } = request;
   // A plan fixes the keys, whatever has changed since.
