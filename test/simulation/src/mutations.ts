@@ -1184,7 +1184,7 @@ const projections: readonly Mutation[] = [
   {
     name: 'the owner gives up a killed rebuild whose end was lost with the log',
     file: 'recovery/replay/reading/open-replay.js',
-    line: "if (isIncomplete && request.mode === 'strict rebuild')",
+    line: "if (isIncomplete && request.mode === 'rebuild')",
     becomes: 'if (false)',
   },
   {
@@ -1232,8 +1232,8 @@ const projections: readonly Mutation[] = [
   {
     name: 'a parked event refuses a rebuild',
     file: 'recovery/replay/handover/handover.js',
-    line: '!isStrict(request.mode) ||',
-    becomes: 'true ||',
+    line: "wanted.filter((event) => this.#standingOf(event) !== 'owed')",
+    becomes: 'wanted',
   },
   {
     name: 'a shared transaction is followed by another in the same call',

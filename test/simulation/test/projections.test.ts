@@ -15,6 +15,7 @@ test(
       'parked',
       'skipped',
       'rebuilt',
+      'replayed',
       'incomplete',
       'resumed',
       'caughtUp',

@@ -1,6 +1,7 @@
 import { PermanentError, type HandlerContext, type OutboxEvent } from '@strandline/core';
-import type { StartFromOptions } from '@strandline/pipeline';
+import type { ReplayStart, StartFromOptions } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf } from '@strandline/pipeline/parsed';
+import type { Row } from '../recovery/database.js';
 import { rowNumberOf } from '../recovery/events.js';
 import { nameOf } from '../recovery/oracle.js';
 import { RecoverySource } from '../recovery/source.js';
@@ -16,21 +17,36 @@ export interface Application {
   readonly name: string;
   readonly projection: Projection;
   readonly startFrom?: StartFromOptions;
+  /** Gets the rows that the handler `copy` is given. Such a config has no `onReplayStart`, which would refuse a replay. */
+  readonly copies?: Row[];
 }
 
 /** A process that has defined the pipeline, to run it or for one command. */
-export function define(world: World, role: string, { name, projection, startFrom }: Application): Instance {
+export function define(world: World, role: string, application: Application): Instance {
+  const { name, projection, startFrom, copies } = application;
   const { setup } = world.scenario;
   const process = world.newProcess(role);
   const store = world.store.store({ state: setup.stateTables });
+  const work = async (event: OutboxEvent): Promise<Row> => {
+    const row = world.rows[rowNumberOf(event)];
+    await process.wait(process.between(0, setup.slowest));
+    if (row === undefined || row.fate === 'poison' || (row.fate === 'flaky' && row.n >= world.healedBelow))
+      throw new PermanentError('The simulated handler has failed.');
+    world.say(() => `${process.name} handles ${nameOf(row)}`);
+    return row;
+  };
   const handle = (event: OutboxEvent, { replayRun }: HandlerContext): Promise<void> =>
     projection.exclusively(event.key, process, async () => {
-      const row = world.rows[rowNumberOf(event)];
-      await process.wait(process.between(0, setup.slowest));
-      if (row === undefined || row.fate === 'poison' || (row.fate === 'flaky' && row.n >= world.healedBelow))
-        throw new PermanentError('The simulated handler has failed.');
-      world.say(() => `${process.name} handles ${nameOf(row)}`);
-      projection.apply(row, replayRun?.id);
+      projection.apply(await work(event), replayRun?.id);
+    });
+  const copy = async (event: OutboxEvent): Promise<void> => {
+    copies?.push(await work(event));
+  };
+  const onReplayStart = ({ key = '' }: ReplayStart): Promise<void> =>
+    projection.exclusively(key, process, async () => {
+      await process.wait();
+      world.say(() => `${process.name} clears key ${key}`);
+      projection.clear(key);
     });
   const pipeline = pipelineOf(
     parsePipelineOptions({
@@ -41,12 +57,7 @@ export function define(world: World, role: string, { name, projection, startFrom
       history: { retention: setup.expires ? SHORT_RETENTION : LONG_RETENTION, payloads: setup.payloads },
       ...(startFrom && { startFrom }),
       handle,
-      onReplayStart: ({ key = '' }) =>
-        projection.exclusively(key, process, async () => {
-          await process.wait();
-          world.say(() => `${process.name} clears key ${key}`);
-          projection.clear(key);
-        }),
+      ...(copies === undefined ? { onReplayStart } : { handlers: { copy } }),
       // Groups of two keys.
       concurrency: 2,
       onFailure: 'park',

@@ -12,8 +12,11 @@ export type Step =
   | { readonly kind: 'crash' | 'crash follower' | 'retry' | 'bookmark' }
   /** For the row with this number, which may not have committed yet. */
   | { readonly kind: 'wait'; readonly row: number; readonly inOwner: boolean }
-  /** The keys that have changed since the last bookmark, or all keys if there is none. */
-  | { readonly kind: 'replay keys'; readonly fromTable: boolean; readonly killAfter: number | null }
+  /**
+   * The keys that have changed since the last bookmark, or all keys if there is none. They are rebuilt, or replayed from the history
+   * to another handler.
+   */
+  | { readonly kind: 'replay keys'; readonly rebuilds: boolean; readonly killAfter: number | null }
   /** Starts the second pipeline at the last bookmark, or else at `earliest`. */
   | { readonly kind: 'follow'; readonly fromTable: boolean };
 
@@ -73,7 +76,7 @@ function drawStep(random: Random, rows: number): Step {
   if (kind !== 'replay keys') return { kind };
   return {
     kind,
-    fromTable: random.chance(0.3),
+    rebuilds: random.chance(0.3),
     killAfter: random.chance(0.5) ? random.between(5, 3_500) : null,
   };
 }

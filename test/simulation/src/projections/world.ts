@@ -1,4 +1,4 @@
-import type { ReplaySummary, WaitResult } from '@strandline/pipeline';
+import type { WaitResult } from '@strandline/pipeline';
 import type { Clock } from '../clock.js';
 import type { Row } from '../recovery/database.js';
 import { rowNumberOf } from '../recovery/events.js';
@@ -7,6 +7,7 @@ import { positionOf } from '../recovery/positions.js';
 import { KEYS } from '../recovery/scenario.js';
 import { World } from '../recovery/world.js';
 import { define, type Application } from './application.js';
+import { KeyReplays, type Bookmark } from './key-replays.js';
 import { Projection } from './projection.js';
 import type { ProjectionScenario, Step } from './scenario.js';
 import { Supervisor } from './supervisor.js';
@@ -15,9 +16,7 @@ const FOLLOWER = 'orders-v2';
 
 /** Milliseconds. */
 const FIRST_START = 400;
-const COMMAND_TIMEOUT = 60_000;
 const WAIT_TIMEOUT = 15_000;
-const RELEASED_FOR = 3_000;
 const SETTLING = 90_000;
 
 interface Follower {
@@ -36,6 +35,7 @@ export class ProjectionWorld {
     parked: 0,
     skipped: 0,
     rebuilt: 0,
+    replayed: 0,
     incomplete: 0,
     resumed: 0,
     caughtUp: 0,
@@ -44,15 +44,11 @@ export class ProjectionWorld {
   readonly #scenario: ProjectionScenario;
   readonly #world: World;
   readonly #application: Application;
+  readonly #keyReplays: KeyReplays;
   readonly #waits: Promise<unknown>[] = [];
   #owner: Supervisor | null = null;
   #follower: Follower | null = null;
-  /** The last bookmark, and the number of rows before it. */
-  #bookmark: { readonly name: string; readonly rows: number } | null = null;
-  /** The requests that were given up since a replay last completed. The progress of one may still be saved, even after a release. */
-  readonly #givenUp = new Set<string>();
-  /** The guide asks for a restart after a release. One that is refused is still due with the next command. */
-  #isRestartDue = false;
+  #bookmark: Bookmark | null = null;
   /** The operator runs one command at a time. */
   #commands: Promise<unknown> = Promise.resolve();
 
@@ -63,6 +59,7 @@ export class ProjectionWorld {
     this.clock = world.clock;
     this.chance = world.chance;
     this.#application = { name: PIPELINE, projection: new Projection(() => world.rows, this.#broken) };
+    this.#keyReplays = new KeyReplays(world, this.#application, this.seen, () => this.#mend());
   }
 
   play(): Promise<void> {
@@ -105,7 +102,8 @@ export class ProjectionWorld {
     else if (step.kind === 'retry') void this.#mend();
     else if (step.kind === 'wait') this.#waits.push(this.#wait(step.row, step.inOwner));
     else if (step.kind === 'follow') this.#follow(step.fromTable);
-    else if (step.kind === 'replay keys') this.#commands = this.#commands.then(() => this.#replay(step));
+    else if (step.kind === 'replay keys')
+      this.#commands = this.#commands.then(() => this.#keyReplays.run(step, this.#bookmark));
     else this.#setBookmark();
   }
 
@@ -168,78 +166,6 @@ export class ProjectionWorld {
     };
     if (!isTrue[state]) this.#broken(`waitFor says ${state} wrongly`, row ? nameOf(row) : 'no such row');
     this.seen[state] += 1;
-  }
-
-  /** Runs the command until it completes, as an operator would. */
-  async #replay({ fromTable, killAfter }: Extract<Step, { kind: 'replay keys' }>): Promise<void> {
-    const world = this.#world;
-    const { projection } = this.#application;
-    const bookmark = this.#bookmark;
-    const selection = bookmark === null ? { keys: KEYS } : { keysChangedSince: { bookmark: bookmark.name } };
-    const wanted = new Set(world.rows.slice(bookmark?.rows ?? 0).map(({ key }) => key));
-    const request = JSON.stringify({ fromTable, ...selection });
-    let clearedBefore = projection.cleared.length;
-    for (let attempt = 0, failures = 0, restart = this.#isRestartDue; attempt < 40; attempt += 1) {
-      const timeout = (attempt === 0 ? killAfter : null) ?? COMMAND_TIMEOUT;
-      const outcome = await world.runIn(
-        define(world, 'replay', this.#application),
-        timeout,
-        async (pipeline) =>
-          (await pipeline.replay({ from: 'earliest', fromTable, restart, ...selection })).finished,
-      );
-      this.#isRestartDue = restart && outcome.kind === 'failed' && outcome.code === 'REPLAY_INCOMPLETE';
-      if (outcome.kind === 'done') {
-        this.#givenUp.clear();
-        this.seen.resumed += Number(attempt > 0);
-        this.#judgeReplay(outcome.value, wanted, projection.cleared.slice(clearedBefore), fromTable);
-        return;
-      }
-      if (outcome.kind === 'killed') {
-        // It had finished, and removed its offset. The next attempt is then a new replay, which answers only for its own hooks.
-        if (world.offsets.saved(`${PIPELINE}-replay`) === undefined)
-          clearedBefore = projection.cleared.length;
-        continue;
-      }
-      if (outcome.code === 'REPLAY_INCOMPLETE' && this.#scenario.setup.expires) {
-        this.#givenUp.add(request);
-        return;
-      }
-      const followsOther = [...this.#givenUp].some((other) => other !== request);
-      if (outcome.code === 'REPLAY_UNFINISHED' && followsOther && !restart) {
-        restart = true;
-        continue;
-      }
-      if (outcome.code !== 'REPLAY_FAILED') this.#broken('a replay of keys fails', outcome.message);
-      // A poison event can be skipped only once the live handler has parked it, which the replay's hold prevents.
-      failures += 1;
-      restart = failures % 2 === 0;
-      if (restart) {
-        const release = define(world, 'release', this.#application);
-        await world.runIn(release, COMMAND_TIMEOUT, ({ control }) =>
-          control.release(`replay:${PIPELINE}-replay`),
-        );
-        await world.sleep(RELEASED_FOR);
-        clearedBefore = projection.cleared.length;
-      }
-      await this.#mend();
-    }
-    this.#broken('a replay of keys does not finish', 'after many attempts');
-  }
-
-  #judgeReplay(
-    { incompleteKeys = [] }: ReplaySummary,
-    wanted: ReadonlySet<string>,
-    cleared: readonly string[],
-    fromTable: boolean,
-  ): void {
-    const listed = new Set(incompleteKeys.map(({ key }) => key));
-    for (const key of wanted) {
-      if (listed.has(key) === cleared.includes(key))
-        this.#broken(listed.has(key) ? 'an incomplete key is cleared' : 'a key is left out', `key ${key}`);
-      if (listed.has(key) && (fromTable || !this.#scenario.setup.expires))
-        this.#broken('a complete key is listed as incomplete', `key ${key}`);
-      this.seen[listed.has(key) ? 'incomplete' : 'rebuilt'] += 1;
-    }
   }
 
   #follow(fromTable: boolean): void {

@@ -67,34 +67,33 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const outcome = await replayAll(world, 'none');
   const hasGap = !isVerified || world.wasHistoryOff || lacksPayload;
   const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));
-  const isRefusedForHook = hasExpired && outcome.kind === 'failed' && wouldClearTooMuch(outcome.message);
-  judge(
-    world,
-    hasExpired ? 'a history that expires cannot be replayed' : 'a whole history cannot be replayed',
-    outcome,
-    () =>
-      exempt('expiredEvents', hasExpired && outcome.kind === 'done') ||
-      exempt('unreplayableRange', hasGap || isRefusedForHook) ||
-      exempt('unacceptedReformat', isUnaccepted),
-  );
-  if (!hasExpired || hasGap) return;
+  const needsTable = hasExpired && !hasGap;
+  // A rebuild reads the table by itself.
+  const isRebuild = scenario.setup.onReplayStart;
+  if (!(needsTable && isRebuild))
+    judge(
+      world,
+      hasExpired ? 'a history that expires cannot be replayed' : 'a whole history cannot be replayed',
+      outcome,
+      () =>
+        exempt('expiredEvents', hasExpired && outcome.kind === 'done') ||
+        exempt('unreplayableRange', hasGap) ||
+        exempt('unacceptedReformat', isUnaccepted),
+    );
+  if (!needsTable) return;
   // `repaired` lacks a parked row whose entry is gone.
   const hasExpiredLoss = [...world.faults.lostFromRepair].some((row) => world.mayHaveExpired(row));
   const mayBeForgotten = rows.some((row) => world.mayBeForgotten(row));
   judge(
     world,
     'the table does not make up for expired events',
-    await replayAll(world, 'fromTable'),
+    isRebuild ? outcome : await replayAll(world, 'fromTable'),
     () =>
       exempt('unreplayableRange', deleted.length > 0) ||
       exempt('unacceptedReformat', isUnaccepted || world.wereTakenForNew) ||
       exempt('expiredLoss', hasExpiredLoss) ||
       exempt('undeletedRow', mayBeForgotten),
   );
-}
-
-function wouldClearTooMuch(refusal: string): boolean {
-  return refusal.includes('Nothing was cleared, because');
 }
 
 function replayAll(world: World, option: ReplayCommand['option']): Promise<Outcome<ReplaySummary>> {

@@ -1,5 +1,5 @@
 import { SNAPSHOT_PREFIX } from '@strandline/core';
-import type { ReplayOptions, ReplaySummary } from '@strandline/pipeline';
+import type { RebuildOptions, ReplaySummary } from '@strandline/pipeline';
 import { exempt } from '../exemptions.js';
 import { Client } from './client.js';
 import type { Row } from './database.js';
@@ -11,15 +11,20 @@ import { ReplayOracle } from './replay-oracle.js';
 import type { ReplayCommand } from './scenario.js';
 import type { Outcome, World } from './world.js';
 
-/** Runs a replay with the handler `rebuild`, resumes it if it is killed, and judges its result. */
+/**
+ * Runs a replay with the handler `rebuild`, resumes it if it is killed, and judges its result. In a config with `onReplayStart`, the
+ * operator asks for a whole range with `rebuild`.
+ */
 export async function replay(world: World, command: ReplayCommand): Promise<Outcome<ReplaySummary>> {
   const { oracle, faults } = world;
   const { key, option, killAfter } = command;
   const middle = command.from === 'middle' ? middleRow(world) : undefined;
   const saved = middle && faults.savedPoints.get(middle);
   const after = saved === null ? undefined : middle;
-  const options: ReplayOptions = {
-    from: after === undefined ? 'earliest' : { position: positionOf(saved ?? after.point) },
+  const from = after === undefined ? 'earliest' : { position: positionOf(saved ?? after.point) };
+  const isRebuild = world.scenario.setup.onReplayStart && after === undefined;
+  const readsTable = isRebuild ? world.hasHistory : option === 'fromTable' && after === undefined;
+  const options: RebuildOptions = {
     handler: 'rebuild',
     ...(key !== null && { key }),
     ...(option === 'allowIncomplete' && { allowIncomplete: true }),
@@ -51,15 +56,18 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     return world.runIn(
       client,
       timeout,
-      async (pipeline) => (await pipeline.replay({ ...options, as })).finished,
+      async (pipeline) =>
+        (await (isRebuild ? pipeline.rebuild({ ...options, as }) : pipeline.replay({ ...options, from, as })))
+          .finished,
     );
   };
   let outcome = await run(killAfter ?? COMMAND_TIMEOUT);
   if (outcome.kind === 'killed') outcome = await run(COMMAND_TIMEOUT);
 
   const start = clients.findLast(({ replayStart }) => replayStart !== null)?.replayStart;
-  if (start?.complete === false && world.hasHistory && option === 'none')
-    broken('onReplayStart runs for an incomplete replay', 'allowIncomplete was not set');
+  if (start && !isRebuild) oracle.broken('a replay clears', as);
+  if (start?.complete === false && option !== 'allowIncomplete')
+    broken('onReplayStart runs for an incomplete rebuild', 'allowIncomplete was not set');
   if (
     outcome.kind === 'failed' &&
     outcome.code === 'REPLAY_FAILED' &&
@@ -74,6 +82,11 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     broken('a skipped event stops a replay', outcome.message);
   if (outcome.kind !== 'done' || outcome.value.state !== 'completed') return outcome;
   const isComplete = outcome.value.complete;
+  // A rebuild lists a key that it cannot restore, where a replay is refused.
+  if (start === undefined && isRebuild) {
+    if (isComplete) broken('a complete rebuild has cleared nothing', as);
+    return outcome;
+  }
   world.seen.completeReplays += Number(isComplete);
   // The hook empties the projection.
   const kept = clients.slice(
@@ -87,7 +100,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   // A replay that was not refused may lack only the events that the history lacks, that have expired, or that the table was to serve.
   const isKept = (row: Row): boolean => option !== 'allowIncomplete' && world.hasHistory && recorded.has(row);
   const isExpired = (row: Row): boolean =>
-    world.mayHaveExpired(row) || (options.fromTable === true && mayHaveGap(world) && !world.isInTable(row));
+    world.mayHaveExpired(row) || (readsTable && mayHaveGap(world) && !world.isInTable(row));
   const mayLack = (row: Row): boolean =>
     exempt('deletedWithoutTrace', traceless.has(row)) ||
     exempt('expiredEvents', !isWhole && isExpired(row)) ||

@@ -85,7 +85,6 @@ export class Application {
       handle: handlerOf('live'),
       handlers: { named: handlerOf('named') },
       onReplayStart: (start: ReplayStart) => this.#clear(start, process, probe),
-      onPartialReplay: 'refuse',
       // Groups of two keys.
       concurrency: 2,
       onGap: setup.onGap,

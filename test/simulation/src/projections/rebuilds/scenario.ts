@@ -27,6 +27,7 @@ export interface Interruption {
 }
 
 export interface Command {
+  /** The config has `onReplayStart`, so a replay is refused. After that of a whole range, the operator runs the printed rebuild. */
   readonly kind: 'rebuild' | 'replay';
   /** Its `as`. */
   readonly name: string;

@@ -10,6 +10,7 @@ import { pointOf, positionOf } from '../../recovery/positions.js';
 import { COMMAND_TIMEOUT } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
 import { World } from '../../recovery/world.js';
+import type { Bookmark } from '../key-replays.js';
 import { Supervisor } from '../supervisor.js';
 import { Application } from './application.js';
 import { Job } from './job.js';
@@ -24,12 +25,6 @@ const POLL_INTERVAL = 300;
 
 /** The key of the dead letters whose row has none. */
 const UNKNOWN_KEY = 'unordered:unknown';
-
-export interface Bookmark {
-  readonly name: string;
-  /** The number of rows before it. */
-  readonly rows: number;
-}
 
 /** One schedule of rebuilds, on the servers of the recovery simulation. */
 export class RebuildWorld implements Facts {
