@@ -67,7 +67,7 @@ export class ConsoleStage implements AsyncDisposable {
   }
 
   /** Another one on the same outbox, or the same one as another process would have it. */
-  define(name: string, options: Pick<PipelineOptions, 'groups' | 'retry'> = {}): Pipeline {
+  define(name: string, options: Partial<PipelineOptions> = {}): Pipeline {
     const pipeline = definePipeline({
       name,
       source: this.#source(name),

@@ -72,7 +72,10 @@ async function planAndRun(
   streams.stderr.write(planText(summary, options.handler));
   await confirm(question, options.yes, streams);
   const running = await start(pipeline, () => open({ plan }), io);
-  return running === null ? interrupted(options, streams) : finish(running, options, streams);
+  if (running === null) return interrupted(options, streams);
+  const outcome = await finish(running, options, streams);
+  // `--allow-incomplete` accepts missing events, and not a key that is left as it is.
+  return outcome === 'completed' && plan.clears && plan.leftOut.length > 0 ? 'unknown' : outcome;
 }
 
 /** Null if `stop` aborts while it opens. A later abort interrupts it. */
