@@ -47,6 +47,8 @@ export interface AppOptions {
 
 /** Keys and positions are the largest fields of a request, and each of their characters may be escaped. */
 const MAX_BODY_BYTES = 1_024 * 1_024;
+/** The plan of a replay or rebuild can have a million keys. */
+const MAX_PLANNED_BYTES = 32 * MAX_BODY_BYTES;
 
 /** The routes that report on the pipelines of this process and let operators control them. */
 export class AdminApp {
@@ -121,15 +123,13 @@ export class AdminApp {
     if (this.hasApi && page !== undefined) app.route('/', pageRoutes(page));
     const rules: AccessRules = { token: token ?? null, waitToken, readOnly };
     app.use('/api/*', guard(rules, this.#log));
-    app.use(
-      '/api/*',
-      bodyLimit({
-        maxSize: MAX_BODY_BYTES,
-        onError: () => {
-          throw tooLarge();
-        },
-      }),
-    );
+    app.use('/api/*', (context, next) => {
+      const maxSize = /\/(?:replays|rebuilds)$/.test(context.req.path) ? MAX_PLANNED_BYTES : MAX_BODY_BYTES;
+      const onError = (): never => {
+        throw tooLarge(maxSize);
+      };
+      return bodyLimit({ maxSize, onError })(context, next);
+    });
     app.use('/api/*', atMostOnce());
     app.use('/api/*', ownerOnly(deps.pipelines));
     app.get('/api/v1/live', async (context) => {
@@ -141,10 +141,10 @@ export class AdminApp {
   }
 }
 
-function tooLarge(): AdminError {
+function tooLarge(limit: number): AdminError {
   return new AdminError(
     'ADMIN_TOO_LARGE',
-    `The request body exceeds ${String(MAX_BODY_BYTES)} bytes.`,
+    `The request body exceeds ${String(limit)} bytes.`,
     'Send a smaller body. /api/v1/openapi.json lists the limit of each field.',
   );
 }

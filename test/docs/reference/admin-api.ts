@@ -36,7 +36,7 @@ requests go only to the log, at most once per error code every ten seconds.
 An error has [\`code\`](errors.md), \`problem\` and \`remedy\`, and may have [\`commands\` and \`causeCode\`](problems.md), as may a problem, a key's advice, a finding and a replay's error. Status 409 means that the current state prevents the request, as when another
 process owns the pipeline. Try again after 429 or 503.
 
-A body may have 1 MiB. A read times out after 15 seconds, a change after 30, and \`/doctor\` after 60. A change that timed out may still
+A body may have 1 MiB, and that of a replay or rebuild 32 MiB. A read times out after 15 seconds, a change after 30, and \`/doctor\` after 60. A change that timed out may still
 take effect, so check \`/audit\` before repeating it.
 
 Only the payload routes and the export return payloads. Responses abbreviate keys above 256 characters, and requests accept the abbreviation. A replay's
