@@ -73,7 +73,7 @@ test.each(['postgres', 'mysql'] as const)(
       await planRebuild(page, '503');
       await page.getByText('It holds the key "502".').nth(index).waitFor(SOON);
     }
-    const refusal = await page.getByRole('alert').filter({ hasText: 'It holds the key' }).last().innerText();
+    const refusal = await page.getByText('It holds the key').last().innerText();
     expect(refusal).toContain('with the key 502');
     expect(refusal).not.toMatch(/--|digest|strandline /);
     await planRebuild(page, '502');

@@ -76,7 +76,9 @@ async function failRebuild(app: VerifyProject, keys = '--key a'): Promise<void> 
 describe.each(sourceKinds)('on %s', (kind) => {
   test('a replay clears nothing, and its refusal prints the rebuild that is meant', async () => {
     await using app = await project(kind);
+    writeFileSync(app.folder.file('keys.txt'), 'a\nb\n');
     const meant = {
+      '--from earliest --keys-file keys.txt': 'rebuild --keys-file keys.txt',
       '--from earliest': 'rebuild',
       '--from earliest --dry-run': 'rebuild',
       '--from earliest --handler copy --as mine': 'rebuild --handler copy --as mine',

@@ -143,7 +143,12 @@ async function unfinishedLine(
     keys = await list.items(Math.min(NAMED_KEYS + 1, (await list.readNote())?.pages ?? 0));
   }
   if ((asked.key ?? asked.keys) !== undefined && (keys ?? []).length === 0) return null;
-  const isRebuild = range.mode === 'rebuild' || (note?.strict === true && asked.fromTable === true);
+  // A run of 0.7.0 stores no mode. Its `rebuild` always began with the table.
+  const mayClear = note ? note.strict === true : config.code.current?.onReplayStart !== undefined;
+  const isRebuild =
+    range.mode === undefined ? mayClear && asked.fromTable === true : range.mode === 'rebuild';
+  // A replay with one `--key` is another request than one with a list of one key.
+  if (!isRebuild && asked.keys !== undefined && keys?.length === 1) return null;
   return {
     mode: isRebuild ? 'rebuild' : 'replay',
     name,

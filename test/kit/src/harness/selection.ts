@@ -141,6 +141,18 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/recovery/rebuild',
     tests: ['on postgres, a rebuild gives parked and pending events their effect once'],
   },
+  'a plan, and the two verbs': {
+    file: 'integration/recovery/two-verbs',
+    tests: [
+      'on postgres a replay clears nothing',
+      'on postgres a plan fixes the keys',
+      'on postgres --keys-changed-since',
+    ],
+  },
+  'a failed rebuild in the console': {
+    file: 'integration/browser/console-rebuilds',
+    tests: ['on mysql, plans and results stay true'],
+  },
   "an ORM's inbox": {
     file: 'integration/orms/orm-inbox-app',
     tests: ["on postgres prisma: with init's config"],

@@ -67,6 +67,7 @@ export async function selectionOf(
     ...(allowIncomplete && { allowIncomplete }),
     ...(fromTable && { fromTable }),
     ...(keys && { keys }),
+    ...(keysFile !== undefined && { keysFile }),
     ...(since && { keysChangedSince: await resolveLogTarget<never>(since.target, pipeline, streams) }),
   };
 }

@@ -1,4 +1,10 @@
-import { changeControls, halfRebuiltOf, withHalfRebuilt, type PipelineConfig } from '@strandline/delivery';
+import {
+  changeControls,
+  halfRebuiltOf,
+  replayHolds,
+  withHalfRebuilt,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import type { ReplayRequest } from '../request/options.js';
 
 type Config = Pick<PipelineConfig, 'name' | 'offsets'>;
@@ -23,8 +29,8 @@ export async function markHalfRebuilt(
 }
 
 /**
- * Removes the marks of the keys that a rebuild has finished. Call it while they are still held, so that no other rebuild has
- * cleared them since.
+ * Removes the marks of the keys that a rebuild has finished. Call it before they are released. A key that it no longer holds
+ * keeps its mark, because live events may have come between the rebuilt ones, or another rebuild may have cleared it.
  *
  * @param isRebuilt is given null for the mark of all keys
  */
@@ -36,9 +42,13 @@ export async function unmarkRebuilt(
   const handler = handlerOf(request);
   if (request.mode === 'replay' || request.dryRun || handler === undefined) return;
   await changeControls(offsets.controls, name, ({ paused, held }) => {
+    const own = new Set(
+      replayHolds({ held }).flatMap(({ replay, key = null }) => (replay === request.name ? [key] : [])),
+    );
+    const isOurs = (key: string | null): boolean => !request.isLive || own.has(key) || own.has(null);
     const rest = held.filter((entry) => {
       const mark = halfRebuiltOf(entry);
-      return mark?.handler !== handler || !isRebuilt(mark.key);
+      return mark?.handler !== handler || !isRebuilt(mark.key) || !isOurs(mark.key);
     });
     return rest.length < held.length ? { paused, held: rest } : null;
   });

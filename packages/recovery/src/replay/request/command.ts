@@ -5,7 +5,7 @@ import type { LogTarget, ReplayRequest } from './options.js';
 export const NAMED_KEYS = 100;
 
 /** The options of a replay or rebuild, as the command line writes them. */
-export interface CommandLine extends Pick<ReplayRequest, 'mode' | 'name' | 'handlerName'> {
+export interface CommandLine extends Pick<ReplayRequest, 'mode' | 'name' | 'handlerName' | 'keysFile'> {
   readonly from?: string | undefined;
   readonly to?: string | undefined;
   readonly keys?: readonly string[] | undefined;
@@ -23,13 +23,13 @@ export function pointText(target: LogTarget | 'earliest' | 'now'): string {
 }
 
 export function commandLineOf(request: ReplayRequest): CommandLine {
-  const { mode, name, handlerName, from, to, filter, keys, fromTable, allowIncomplete } = request;
+  const { mode, name, handlerName, from, to, filter, keys, keysFile, fromTable, allowIncomplete } = request;
   const selection =
     keys === undefined || keys === 'stored'
       ? { keys: filter.key === undefined ? undefined : [filter.key] }
       : 'since' in keys
         ? { since: pointText(keys.since) }
-        : { keys };
+        : { keys, keysFile };
   const range = { from: pointText(from), to: pointText(to), type: filter.type, fromTable };
   return { mode, name, handlerName, allowIncomplete, ...range, ...selection };
 }
@@ -43,10 +43,11 @@ export function replayCommand(line: CommandLine, pipeline: string): Remedy {
     ...flag('--type', line.type),
     ...(line.fromTable === true ? ['--from-table'] : []),
   ];
+  const file = line.keysFile ?? (keys.length > NAMED_KEYS ? 'FILE' : undefined);
   return strandline(
     mode,
     ...(mode === 'replay' ? range : []),
-    ...(keys.length > NAMED_KEYS ? ['--keys-file', 'FILE'] : keys.flatMap((key) => flag('--key', key))),
+    ...(file === undefined ? keys.flatMap((key) => flag('--key', key)) : flag('--keys-file', file)),
     ...flag('--keys-changed-since', line.since),
     ...flag('--handler', handlerName === '' ? undefined : handlerName),
     ...flag('--as', name === `${pipeline}-replay` ? undefined : name),

@@ -47,6 +47,8 @@ export interface ReplayOptions extends EventFilter {
    * events is listed in `incompleteKeys` and left as it is. Needs `history`, and excludes `key`, `type` and `to`.
    */
   readonly keys?: readonly string[] | undefined;
+  /** The file that `keys` were read from. The commands in messages then name it instead of the keys. */
+  readonly keysFile?: string | undefined;
   /** Like `keys`, for the keys that have an event after this point. */
   readonly keysChangedSince?: LogTarget | undefined;
   /** One of the pipeline's `handlers` by its name, or a function. Default: the pipeline's own. */
@@ -87,6 +89,7 @@ export interface ReplayRequest {
   readonly filter: EventFilter;
   /** For a replay of several keys. `stored` stands for the keys in the stored plan of an unfinished replay. */
   readonly keys?: readonly string[] | { readonly since: LogTarget } | 'stored' | undefined;
+  readonly keysFile?: string | undefined;
   readonly handle: Handler | BatchHandler;
   /** The handler as the user gave it, without wrappers; undefined for the pipeline's own. */
   readonly userHandler?: object | undefined;
@@ -166,6 +169,7 @@ const schema = z.strictObject({
   from: startSchema,
   to: endSchema.default('now'),
   keys: z.array(z.string()).optional(),
+  keysFile: text.optional(),
   keysChangedSince: targetSchema.transform(withInstant<never>).optional(),
   handler: z
     .union(
