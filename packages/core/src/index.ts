@@ -270,6 +270,15 @@ export {
   type RemoteClearing,
 } from './handler/remote-clearing.js';
 export { SENDS_EVENTS, sendsEvents, type ReplayNotes } from './handler/replay-notes.js';
+export {
+  inboxAccessOf,
+  mayHaveExpired,
+  setInboxAccess,
+  type InboxAccess,
+  type InboxAnswer,
+  type InboxCoverage,
+  type InboxRequest,
+} from './handler/inbox-access.js';
 export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './handler/inbox-needs.js';
 export {
   databaseOf,

@@ -155,7 +155,7 @@ export { currentRows, firstRows, referenceOf, rowPages, ROWS_PER_QUERY } from '.
 export { errorFields } from './support/error-fields.js';
 export { isRetryable, PipelineError, problemOf, unlessStopped } from './support/errors.js';
 export { digestOf, HandledEvents, type EventName } from './support/handled-events.js';
-export { outboxServerOf } from './support/outbox-server.js';
+export { hasOutboxTable, outboxServerOf } from './support/outbox-server.js';
 export { markAsBacklog } from './support/backlog-stream.js';
 export { overlay } from './support/overlay.js';
 export { withOwnEvents } from './support/own-events.js';

@@ -90,6 +90,7 @@ export {
   parseTime,
   TIME_EXAMPLES,
   type IncompleteKey,
+  type InboxCounts,
   type KeyCounts,
   type LogGap,
   type LogTarget,

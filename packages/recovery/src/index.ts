@@ -20,6 +20,7 @@ export type { LogTarget, RebuildOptions, ReplayOptions } from './replay/request/
 export { RecordedLog } from './replay/reading/recorded-log.js';
 export type {
   IncompleteKey,
+  InboxCounts,
   KeyCounts,
   Replay,
   ReplayPreview,

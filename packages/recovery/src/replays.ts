@@ -11,6 +11,7 @@ import { openKeyUnits } from './key-replay/open-key-units.js';
 import { asFormerRun } from './replay/former-runs.js';
 import { apartFrom, noteOf, type HoldNote, type ReplayHost } from './replay/holds/hold-store.js';
 import { LiveHold } from './replay/holds/live-hold.js';
+import { InboxReplay } from './replay/inbox/inbox-replay.js';
 import type { OpenWork } from './replay/work/open-work.js';
 import {
   asRebuild,
@@ -31,7 +32,7 @@ import { openSingleUnit } from './replay/single-unit.js';
 import { notesOf } from './replay/work/start-hook.js';
 import { Tally } from './replay/report/tally.js';
 import { holdsOf, unfinishedRange } from './replay/unfinished.js';
-import type { UnitsRequest } from './replay/unit-loop.js';
+import type { OpenedUnits, UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */
 const SHORTEST_WAIT = 30_000;
@@ -157,18 +158,19 @@ export class Replays {
     }
   }
 
-  /** Opens the range as a dry run does, and reads no event. */
+  /** Opens the range as a dry run does. It reads the events only for several keys, and for an inbox. */
   async preview(options: ReplayOptions): Promise<ReplayPreview> {
     if (this.#mustLoad()) await this.#load();
     const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
     if (this.#isClosing()) throw this.#closed();
-    refuseRepeats(request, this.#config);
     const log = this.#log.child({ replay: request.name });
-    if (request.keys !== undefined) {
+    const inbox = await this.#inboxOf(request, log);
+    if (request.keys !== undefined || inbox !== null) {
       const summary = await (await this.#start(request, false)).finished;
       return {
         ...previewOf(summary, this.#config, []),
         complete: summary.complete,
+        ...(summary.inbox && { inbox: summary.inbox }),
       };
     }
     const ended = new AbortController();
@@ -206,7 +208,7 @@ export class Replays {
     const unfinished = await unfinishedRange(this.#config, asked.name, { signal: this.#closing.signal, log });
     const isFormer = !isRecovery && !asked.restart && unfinished !== null && unfinished.mode === undefined;
     const meant = isFormer ? await this.#continuingFormer(asked) : asked;
-    refuseRepeats(meant, this.#config);
+    const inbox = await this.#inboxOf(meant, log);
     const terms = await termsOf(meant, this.#config, unfinished !== null);
     const request = underPlan(meant, terms);
     if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
@@ -218,15 +220,30 @@ export class Replays {
       log,
       tally: new Tally(),
       terms,
+      inbox,
       signal: this.#closing.signal,
       holdOf: this.#holdsFor(request, isRecovery, log),
       isDeployment: (): boolean => this.#isStarted && this.#isClosing(),
     };
-    const opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
+    let opened: OpenedUnits;
+    try {
+      if (!request.dryRun) await inbox?.suspendExpiry();
+      opened = await (request.keys === undefined ? openSingleUnit(replay) : openKeyUnits(replay));
+    } catch (error) {
+      await inbox?.end(unfinished !== null);
+      throw error;
+    }
     const preview = previewOf(opened, this.#config, notesOf(request, this.#config));
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
     return new RunningReplay(replay, opened, preview);
+  }
+
+  /** Throws as `refuseRepeats` does, which depends on the answer. */
+  async #inboxOf(request: ReplayRequest, log: Logger): Promise<InboxReplay | null> {
+    const inbox = await InboxReplay.of({ config: this.#config, request, signal: this.#closing.signal, log });
+    refuseRepeats(request, this.#config, inbox?.coverage === 'all');
+    return inbox;
   }
 
   /** For a request that meets a run of a release up to 0.7.0. If their options differ, it is refused later. */

@@ -115,6 +115,7 @@ export {
   type HistoryCoverage,
   type HistoryOptions,
   type IncompleteKey,
+  type InboxCounts,
   type KeyCounts,
   type KeyEvents,
   type RecordedEvent,

@@ -17,15 +17,25 @@ export function keysText(keys: readonly string[] | null, total: number): string 
   return `${amount(total, 'key')} (${[...named, ...(total > named.length ? ['…'] : [])].join(', ')})`;
 }
 
+/** The events that a replay does not give to an inbox. */
+export function inboxText({ recorded, leftToPipeline }: NonNullable<ReplayResponse['inbox']>): string {
+  const left =
+    leftToPipeline === 0
+      ? ''
+      : ` Left to the live pipeline: ${amount(leftToPipeline, 'pending or parked event')}.`;
+  return `Left out: ${amount(recorded, 'event')} that the inbox already had.${left}`;
+}
+
 /** The paragraphs of the confirmation, from a dry run that has completed. */
 export function planText(dryRun: ReplayResponse, handler: string | undefined): string[] {
-  const { name, plan, keyCounts, incompleteKeys = [], omissions, tableOrder, warnings = [] } = dryRun;
+  const { name, plan, inbox, keyCounts, incompleteKeys = [], omissions, tableOrder, warnings = [] } = dryRun;
   if (plan === undefined) return [];
   const keys = keysText(plan.keys, plan.keyCount ?? 0);
   const who = `The ${handler === undefined ? 'live handler' : `handler ${handler}`}`;
   const events = amount(plan.events, 'event');
   const waits = keyCounts ? "wait during their key's turn" : 'wait until it has finished';
   const incomplete = incompleteKeys.map(({ key }) => key);
+  const incompleteCount = keyCounts?.incomplete ?? inbox?.refusedKeys ?? 0;
   return [
     ...(plan.clears
       ? [`The rebuild clears ${keys}.`, `${who} then gets ${events}.`]
@@ -33,10 +43,11 @@ export function planText(dryRun: ReplayResponse, handler: string | undefined): s
           `${who} gets ${events} of ${keys} again. Nothing is cleared.`,
           'Side effects are repeated, unless the handler is an inbox, or it or its destination checks for a replay.',
         ]),
+    ...(inbox === undefined ? [] : [inboxText(inbox)]),
     ...(handler === undefined ? [`Live events ${waits}.`] : []),
-    ...(keyCounts?.incomplete
+    ...(incompleteCount > 0
       ? [
-          `Incomplete: ${keysText(incomplete, keyCounts.incomplete)} of ${count(keyCounts.total)}.`,
+          `Incomplete: ${keysText(incomplete, incompleteCount)}${keyCounts ? ` of ${count(keyCounts.total)}` : ''}.`,
           ...[...new Set(incompleteKeys.map(({ reason }) => reason))].slice(0, 3),
         ]
       : []),

@@ -14,7 +14,7 @@ import { now, readOnly } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
 import { withButtons } from '../text/buttons.ts';
 import { amount, bytes, count, percent, rate } from '../text/numbers.ts';
-import { keysText } from '../text/replay-plan.ts';
+import { inboxText, keysText } from '../text/replay-plan.ts';
 import { ago, clock, span } from '../text/times.ts';
 import { RebuildForm } from './rebuild-form.tsx';
 import { ReplayForm } from './replay-form.tsx';
@@ -143,6 +143,7 @@ function ReplayRow({
     keyCounts,
     skipped,
     passedOver,
+    inbox,
     heldKeys,
     omissions,
     warnings = [],
@@ -178,6 +179,7 @@ function ReplayRow({
         {remaining !== null && state === 'running' && `, ${span(remaining)} remaining`}, {span(duration)}
         {state === 'running' && ' so far'}
       </p>
+      {inbox !== undefined && <p class="dim">{inboxText(inbox)}</p>}
       {passedOver > 0 && (
         <p class="dim">{amount(passedOver, 'event')} passed over: skipped live, and failed again.</p>
       )}

@@ -68,7 +68,7 @@ export function viewOf(started: StartedReplay): ReplayView {
   if (planned !== undefined) return planned;
   const status = replay.status();
   const summary = replay.summary();
-  const incompleteKeys = status.keyCounts && summary.incompleteKeys?.slice(0, LISTED_KEYS);
+  const incompleteKeys = (status.keyCounts ?? status.inbox) && summary.incompleteKeys?.slice(0, LISTED_KEYS);
   const unsettledKeys = summary.unsettledKeys?.slice(0, LISTED_KEYS);
   const view = {
     id,

@@ -45,6 +45,10 @@ export const replaySchema = z
     plannedEvents: number.optional(),
     skipped: number,
     passedOver: number,
+    inbox: z
+      .object({ recorded: number, leftToPipeline: number, refusedKeys: number })
+      .optional()
+      .describe('For an inbox, which gets only the events that it lacks: what the replay leaves out'),
     keyCounts: z.object({ total: number, replayed: number, incomplete: number }).optional(),
     incompleteKeys: z
       .array(z.object({ key: text, reason: text }))

@@ -29,6 +29,8 @@ export interface CallRecord {
   readonly storeServers?: string | null;
   /** The live pipeline's name, also in a replay. */
   readonly eventsOf?: string;
+  /** This is a replay to the live handler, and no rebuild, so an inbox uses the records of `eventsOf`. */
+  readonly usesLiveRecords?: boolean;
   /** The pipeline has the option `groups`. */
   readonly hasGroups?: boolean;
   /** Set if the pipeline forms its calls for this inbox. */

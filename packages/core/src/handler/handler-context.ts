@@ -19,7 +19,7 @@ export interface ReplayRun {
 
 /** The second argument of a handler. */
 export interface HandlerContext {
-  /** The pipeline's name. In a replay it is the replay's name, so that an inbox keeps separate records for it. */
+  /** The pipeline's name. In a replay it is the replay's name. */
   readonly pipeline: string;
   /**
    * True in a replay: the live pipeline has handled the event, or will. A rebuild also delivers parked and pending events in place

@@ -60,6 +60,13 @@ export function unfinishedOf(ctx: HandlerContext): Set<Promise<void>> | null | u
   return effect?.record === record ? effect.unfinished : record.unfinished;
 }
 
+/** For an own handler: whether the user's code has called it, or a route around it. Strandline itself calls them unwrapped. */
+export async function isCalledByUser(ctx: HandlerContext): Promise<boolean> {
+  // A call is listed only once it has returned its promise.
+  await Promise.resolve();
+  return (unfinishedOf(ctx)?.size ?? 0) > 0;
+}
+
 /** Keeps the unfinished calls of an effect apart from the others. A view of `ctx` could too, but a program may use `ctx` as a key. */
 export function withOwnCalls<T>(ctx: HandlerContext, effect: () => T): T {
   return EFFECT.run({ record: callRecordOf(ctx), unfinished: new Set() }, effect);

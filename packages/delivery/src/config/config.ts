@@ -63,6 +63,8 @@ interface BuiltConfig {
   readonly replayRun?: ReplayRun | null;
   /** Set in the same copy. */
   readonly replayNotes?: ReplayNotes;
+  /** Set in the same copy. See `CallRecord`. */
+  readonly usesLiveRecords?: boolean;
   readonly history?: HistoryConfig | undefined;
   /** Set if the source is a database, except in `testPipeline`. */
   readonly environment?: Environment | undefined;

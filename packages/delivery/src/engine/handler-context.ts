@@ -64,6 +64,7 @@ export interface HandlerScope {
   readonly replay?: boolean | undefined;
   readonly replayRun?: ReplayRun | null | undefined;
   readonly replayNotes?: ReplayNotes | undefined;
+  readonly usesLiveRecords?: boolean | undefined;
   readonly outboxServer?: string | null | undefined;
   readonly storeServers?: string | null | undefined;
   readonly isBatched: boolean;
@@ -83,8 +84,12 @@ export function handlerScope(
     groups,
     replayRun,
     replayNotes,
+    usesLiveRecords,
     mistakes,
-  }: Pick<PipelineConfig, 'name' | 'batch' | 'groups' | 'replayRun' | 'replayNotes' | 'mistakes'>,
+  }: Pick<
+    PipelineConfig,
+    'name' | 'batch' | 'groups' | 'replayRun' | 'replayNotes' | 'usesLiveRecords' | 'mistakes'
+  >,
   log: Logger,
   eventsOf: string = name,
   outboxServer: string | null = null,
@@ -96,6 +101,7 @@ export function handlerScope(
     sessionId: randomUUID(),
     replayRun,
     replayNotes,
+    usesLiveRecords,
     outboxServer,
     storeServers,
     isBatched: batch !== undefined,
@@ -253,6 +259,10 @@ export class CallContext implements HandlerContext, CallRecord {
 
   setReplayRun(run: ReplayRun | undefined): void {
     this.#replayRun = run;
+  }
+
+  get usesLiveRecords(): boolean {
+    return this.#scope.usesLiveRecords === true;
   }
 
   get settledBefore(): string | null {

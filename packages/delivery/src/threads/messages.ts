@@ -1,6 +1,7 @@
 import type { ResourceLimits } from 'node:worker_threads';
 import type { Mistake } from '@strandline/core';
 import type { Mistakes } from '../config/mistakes.js';
+import type { InboxQuestion } from './inbox-questions.js';
 
 /** The `workerData` of a thread. */
 export interface ThreadData {
@@ -21,13 +22,15 @@ export interface ThreadData {
 export type ToThread =
   | ArrayBuffer
   | { readonly type: 'abort'; readonly id: number; readonly reason: string }
+  | { readonly type: 'question'; readonly id: number; readonly question: InboxQuestion }
   | { readonly type: 'close' };
 
-/** A message from a thread: encoded results, a change of state, or a log line. */
+/** A message from a thread: encoded results, an answer, a change of state, or a log line. */
 export type FromThread =
   | ArrayBuffer
   | { readonly type: 'ready' }
   | { readonly type: 'mistake'; readonly mistake: Mistake }
+  | { readonly type: 'answer'; readonly id: number; readonly answer?: unknown; readonly error?: string }
   /** A module cannot be loaded, or exports no function. */
   | { readonly type: 'not-loaded'; readonly module: number; readonly error: string }
   | LogMessage;

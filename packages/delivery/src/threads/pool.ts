@@ -1,5 +1,6 @@
 import {
   invariant,
+  setInboxAccess,
   type HandlerContext,
   type HandlerParts,
   type Logger,
@@ -11,6 +12,7 @@ import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../config
 import { emit } from '../telemetry/channels.js';
 import { ThreadCall, suspectFingerprints, type ThreadCallContext } from './call.js';
 import { diagnoseThreads } from './diagnose.js';
+import { askingThread, type InboxQuestion } from './inbox-questions.js';
 import type { ThreadSettings } from './messages.js';
 import { Quarantine } from './quarantine.js';
 import { Supervisor } from './supervisor.js';
@@ -64,6 +66,10 @@ export class ThreadPool {
         Array.isArray(given) ? (given as readonly OutboxEvent[]) : [given as OutboxEvent],
         ctx,
       );
+    setInboxAccess(
+      call,
+      askingThread(number, (question) => this.#ask(question)),
+    );
     return Object.assign(call, {
       open: ({ pipeline, log, signal }: Parameters<NonNullable<HandlerParts['open']>>[0]) =>
         this.#open(pipeline, log, signal),
@@ -145,6 +151,13 @@ export class ThreadPool {
       'Threads are opened before a handler is called.',
     );
     return supervisor.call(new ThreadCall(handler, events, ctx, isSuspect));
+  }
+
+  /** Any thread can answer, because all have the same modules. */
+  async #ask(question: InboxQuestion): Promise<unknown> {
+    const supervisor = this.#supervisors.find(({ isUp }) => isUp) ?? this.#supervisors[0];
+    if (supervisor === undefined) throw new Error('The threads are closed.');
+    return supervisor.ask(question);
   }
 
   async #close(): Promise<void> {

@@ -4,6 +4,7 @@ import { threadEndedError, threadModuleError } from '../support/errors.js';
 import { withResolvers, type PromiseWithResolvers } from '../support/promises.js';
 import { blame, type SuspectSet } from './blame.js';
 import type { ThreadCall } from './call.js';
+import type { InboxQuestion } from './inbox-questions.js';
 import type { CallResult } from './wire/results.js';
 import { wantedLevels } from './thread-log.js';
 import type { ThreadSettings } from './messages.js';
@@ -77,6 +78,13 @@ export class Supervisor {
       this.#abort(call, reason);
     });
     return call.ended;
+  }
+
+  /** Waits for a thread, and rejects if that exits before it has answered. */
+  async ask(question: InboxQuestion): Promise<unknown> {
+    if (this.#state !== 'closed') await this.open();
+    if (!this.isUp || this.#thread === null) throw new Error('The thread has exited.');
+    return this.#thread.ask(question);
   }
 
   /** Requeues its calls and accepts no more. Resolves when its thread has exited. */

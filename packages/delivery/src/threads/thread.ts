@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads';
 import type { Logger } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 import type { ThreadCall } from './call.js';
+import type { InboxQuestion } from './inbox-questions.js';
 import { hasBegun, nextId, SharedState } from './shared-state.js';
 import { readResult, type CallResult } from './wire/results.js';
 import { ByteReader } from './wire/bytes.js';
@@ -57,6 +58,9 @@ export class Thread {
   readonly #shared = new SharedState();
   /** By id, oldest first. */
   readonly #calls = new Map<number, ThreadCall>();
+  /** By id, the questions that have no answer yet. */
+  readonly #questions = new Map<number, { resolve(answer: unknown): void; reject(error: unknown): void }>();
+  #lastQuestion = 0;
   readonly #writer = new CallWriter();
   readonly #hangTimer: NodeJS.Timeout | undefined;
   #lastId = 0;
@@ -124,6 +128,15 @@ export class Thread {
     }
   }
 
+  /** Rejects if the thread exits before it has answered. */
+  ask(question: InboxQuestion): Promise<unknown> {
+    const id = (this.#lastQuestion += 1);
+    return new Promise((resolve, reject) => {
+      this.#questions.set(id, { resolve, reject });
+      this.#post({ type: 'question', id, question });
+    });
+  }
+
   /** Aborts the signal of a call. A call that has not started is not made. */
   abort({ id }: ThreadCall, reason: unknown): void {
     if (!this.#calls.has(id)) return;
@@ -166,6 +179,11 @@ export class Thread {
       writeLine(this.#options.log, message);
     } else if (message.type === 'mistake') {
       this.#options.settings.mistakes.report(message.mistake);
+    } else if (message.type === 'answer') {
+      const asked = this.#questions.get(message.id);
+      this.#questions.delete(message.id);
+      if (message.error === undefined) asked?.resolve(message.answer);
+      else asked?.reject(decodeThrown(message.error));
     } else if (message.type === 'ready') {
       this.#isReady = true;
       this.#options.ready();
@@ -192,6 +210,10 @@ export class Thread {
       else call.ctx.replayNotes?.wroteEvents();
       return;
     }
+    if (result.kind === 'hidden-inbox') {
+      call.ctx.replayNotes?.metHiddenInbox();
+      return;
+    }
     this.#calls.delete(result.id);
     this.#options.onResult(call, result);
   }
@@ -212,6 +234,7 @@ export class Thread {
 
   #end(exitCode: number): void {
     clearInterval(this.#hangTimer);
+    for (const asked of this.#questions.values()) asked.reject(new Error('The thread has exited.'));
     const [begun, waiting]: [ThreadCall[], ThreadCall[]] = [[], []];
     const last = this.#shared.read(SharedState.BEGUN);
     for (const call of this.#calls.values())

@@ -5,6 +5,7 @@ import {
   markAsSharing,
   routeCheckOf,
   routerKindOf,
+  setInboxAccess,
   setRouteCheck,
   type BatchContext,
   type Finding,
@@ -97,6 +98,7 @@ export function inbox<Tx>(
   const handler = Object.assign(ownHandler(keepingOrder(handle)), parts);
   if (sharing !== null) markAsSharing(handler, sharing.pace);
   setRouteCheck(handler, routeCheckOf(given));
+  setInboxAccess(handler, opened.lasting);
   return handler;
 }
 
@@ -142,6 +144,7 @@ export function batchInbox<Tx>(
   };
   const handler = Object.assign(ownHandler(keepingOrder(handle)), parts);
   setRouteCheck(handler, routeCheckOf(given));
+  setInboxAccess(handler, opened.lasting);
   return handler;
 }
 
@@ -184,10 +187,10 @@ function open<Tx>(
     resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
     ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
-  return { opened: new Inbox(database, valid, watch, known), parts, listeners, database, valid };
+  return { opened: new Inbox(database, valid, watch, known, effect), parts, listeners, database, valid };
 }
 
-function checkEffect(effect: unknown): void {
+function checkEffect(effect: unknown): asserts effect is object {
   if (typeof effect !== 'function') throw configError('The inbox effect must be a function.');
   if (routerKindOf(effect) === 'route')
     throw configError(

@@ -7,8 +7,9 @@ import { HandlerWarnings } from '../replay/work/handler-warnings.js';
 import { HandlerWork } from '../replay/work/handler-work.js';
 import { Handover, selectionOf } from '../replay/handover/handover.js';
 import type { LiveHold } from '../replay/holds/live-hold.js';
+import type { InboxReplay } from '../replay/inbox/inbox-replay.js';
 import type { EventSelection } from '../replay/reading/log-slice.js';
-import type { OpenReplayRequest } from '../replay/reading/open-replay.js';
+import { sieved, type OpenReplayRequest } from '../replay/reading/open-replay.js';
 import { announceHolds, keysHeldIn } from '../replay/holds/operator-holds.js';
 import { obeysHolds } from '../replay/request/options.js';
 import { clearsKeys } from '../replay/request/plan.js';
@@ -39,6 +40,7 @@ export interface KeyGroupOptions extends OpenReplayRequest {
   readonly ranges: KeyRanges;
   readonly hold: LiveHold | null;
   readonly tally: Tally;
+  readonly inbox: InboxReplay | null;
   /** Gives the replay's offset a new range. */
   readonly claim: (start: OffsetSeed, until: Position) => Promise<{ offset: Offset; range: ReplayRange }>;
   /** Saves the plan's progress. */
@@ -103,6 +105,7 @@ export class KeyGroup implements Unit {
       if (clearsKeys(request) && this.#wanted.size > 0) await hold?.begin();
       this.handover = await Handover.open({ ...this.#options, reader, until });
       if (this.handover !== null) await this.#checkRoutes(until);
+      await this.#checkInbox(until);
       const work = await (request.dryRun ? this.#count(opened) : this.#handle(opened));
       if (this.#interruption !== null) throw this.#interruption as unknown;
       if (work.isDone) await this.#finishRest();
@@ -161,6 +164,24 @@ export class KeyGroup implements Unit {
     for (const [key, reason] of refused.reasons()) this.#report(key, reason, true);
   }
 
+  /** Reads the range once, and leaves out the keys that the handler's inbox must not get. */
+  async #checkInbox(until: Position): Promise<void> {
+    const { config, ranges, inbox, hold } = this.#options;
+    if (inbox === null || this.#wanted.size === 0) return;
+    const keys = [...this.#wanted];
+    const refused = await inbox.checkKeys(this.#options, keys, hold, async (sieve) => {
+      await using reader = (await ranges.open(keys)).reader;
+      const hasKey = (key: string): boolean => this.#wanted.has(key);
+      const selection = sieved(
+        { ...selectionOf(config, null, reader), hasKey },
+        { ...this.#options, sieve },
+        reader,
+      );
+      await this.#runWork(new DryRunWork(reader, { until, before: null }, selection, new Tally()));
+    });
+    for (const [key, reason] of refused) this.#report(key, reason, true);
+  }
+
   #report(key: string, reason: string, isLeftOut: boolean): void {
     const { request, plan, inherited } = this.#options;
     if (isLeftOut) this.#wanted.delete(key);
@@ -187,11 +208,9 @@ export class KeyGroup implements Unit {
 
   #selection(reader: GroupRange['reader']): EventSelection {
     const hasKey = (key: string): boolean => this.#wanted.has(key) && this.#seen.add(key).size > 0;
-    return {
-      ...selectionOf(this.#options.config, this.handover, reader),
-      hasKey,
-      tally: this.#options.tally,
-    };
+    const { config, tally, inbox } = this.#options;
+    const selection = { ...selectionOf(config, this.handover, reader), hasKey, tally };
+    return sieved(selection, { ...this.#options, sieve: inbox?.sieve(tally, this.keys) }, reader);
   }
 
   async #runWork(work: ReplayWork): Promise<ReplayWork> {

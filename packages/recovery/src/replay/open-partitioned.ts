@@ -24,7 +24,7 @@ import { resolveTarget } from './request/targets.js';
  * @param offsets has the pipeline's bookmarks, each with a position in every partition
  */
 export function partitionedOpener(source: PartitionedSource, offsets: PipelineOffsets): OpenWork {
-  return async ({ config, request, signal, log }) => {
+  return async ({ config, request, signal, log, sieve }) => {
     const pipeline = { name: config.name, offsets };
     const [from, to] = [await splitTarget(request.from, pipeline), await splitTarget(request.to, pipeline)];
     const count = await source.partitions({ pipeline: config.name, signal, log });
@@ -45,6 +45,7 @@ export function partitionedOpener(source: PartitionedSource, offsets: PipelineOf
         log: log.child({ partition }),
         shared,
         liveOffsets: offsets,
+        sieve,
       });
     return aggregate(await openAll(wanted, signal, open, ({ reader }) => reader.close()));
   };

@@ -51,7 +51,7 @@ export class RunningReplay implements Replay {
   }
 
   status(): ReplayStatus {
-    const { request, tally } = this.#replay;
+    const { request, tally, inbox } = this.#replay;
     const { range, units } = this.#opened;
     const duration = (this.#endedAt ?? performance.now()) - this.#startedAt;
     const progress = this.#state === 'completed' ? 1 : this.#progress();
@@ -72,6 +72,7 @@ export class RunningReplay implements Replay {
       // Keys that were left stay incomplete, because the live pipeline delivers their remaining events only to its own
       // handler.
       ...(!request.isLive && units.leftKeys.length > 0 && { complete: false }),
+      ...(inbox && { inbox: inbox.counts, ...(inbox.counts.refusedKeys > 0 && { complete: false }) }),
       position: this.#loop.position,
       events: tally.events,
       ...(request.plan && { plannedEvents: request.plan.events }),
@@ -89,7 +90,9 @@ export class RunningReplay implements Replay {
   summary(): ReplaySummary {
     const { keys, types } = this.#replay.tally;
     const { leftKeys } = this.#opened.units;
-    const incompleteKeys = this.#opened.units.incompleteKeys?.map(this.#withFlags);
+    const incompleteKeys = (this.#opened.units.incompleteKeys ?? this.#replay.inbox?.refusedKeys)?.map(
+      this.#withFlags,
+    );
     const counts = { keys: keys.size, topKeys: keys.top(), topTypes: types.top() };
     return {
       ...this.status(),
@@ -103,14 +106,23 @@ export class RunningReplay implements Replay {
   #plan(): ReplayPlan {
     const { request, terms, tally } = this.#replay;
     const { key } = request.filter;
-    const whole = { keys: key === undefined ? null : [key], leftOut: [], omissions: [] };
+    const leftOut = this.#replay.inbox?.refusedKeys ?? [];
+    const whole = {
+      keys: key === undefined ? null : leftOut.length > 0 ? [] : [key],
+      leftOut,
+      omissions: [],
+    };
     const covered = this.#opened.units.covered?.() ?? whole;
     return { ...terms, ...covered, leftOut: covered.leftOut.map(this.#withFlags), events: tally.events };
   }
 
   readonly #withFlags = ({ key, reason }: IncompleteKey): IncompleteKey => ({
     key,
-    reason: withFlags(reason, this.#replay.config.name, { replay: this.name, key }),
+    reason: withFlags(reason, this.#replay.config.name, {
+      replay: this.name,
+      key,
+      handler: this.#replay.request.handlerName,
+    }),
   });
 
   /** A share of the log says little, because the events can all lie at its end. More may have come since the plan. */

@@ -33,6 +33,7 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
   const isRebuild = request.mode === 'rebuild';
   if (obeysHolds(request) && (isRebuild || !request.dryRun)) announceHolds(replay, await keysHeldIn(config));
   const clears = clearsKeys(request);
+  const keys = request.filter.key === undefined ? undefined : [request.filter.key];
   if (isRebuild) await requireEvents(replay);
   const hold = await holdFor(replay);
   let opened: OpenedWork | undefined;
@@ -41,7 +42,12 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
     // First, so that the replay's end is not before a live event that was handled.
     await hold?.place();
     const handle = hold?.guard(request.handle as AnyHandler) ?? request.handle;
-    opened = await replay.openWork({ ...replay, request: { ...request, handle, seesUnfinished: true } });
+    const sieve = replay.inbox?.sieve(tally, keys);
+    opened = await replay.openWork({
+      ...replay,
+      request: { ...request, handle, seesUnfinished: true },
+      sieve,
+    });
     isAbandoned = request.isLive && hold?.isNew === true && !opened.isNew;
     const isReleased = isAbandoned && (await wasReleased(replay));
     // Live events have been applied to its keys since. A rebuild clears them again, and a replay cannot undo that.
@@ -61,8 +67,7 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
       opened = await replay.openWork({ ...replay, request: { ...request, handle, restart: true } });
     }
     const { reader, range, omissions, tableOrder } = opened;
-    const { key } = request.filter;
-    const keys = key === undefined ? undefined : [key];
+    await checkInbox(replay, opened, hold);
     const refused = request.dryRun ? RefusedEvents.of(replay) : null;
     const handover = await Handover.open({ ...replay, reader, until: range.until, keys, hold, refused });
     if (clears && opened.isNew && !request.dryRun) {
@@ -150,11 +155,18 @@ function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: 
 }
 
 /** Null for a dry run, and if the replay holds no keys. */
-async function holdFor({ config, request, holdOf, signal, log }: UnitsRequest): Promise<LiveHold | null> {
+async function holdFor({
+  config,
+  request,
+  holdOf,
+  inbox,
+  signal,
+  log,
+}: UnitsRequest): Promise<LiveHold | null> {
   const { to, filter } = request;
   if (takesHolds(request)) await keysLeftHeld(config, request, (held) => held === (filter.key ?? held));
   if (holdOf === null) return null;
-  if (request.isLive && (to !== 'now' || filter.type !== undefined))
+  if (request.isLive && inbox?.coverage !== 'all' && (to !== 'now' || filter.type !== undefined))
     log.warn(
       warning(
         'REPLAY_INCOMPLETE',
@@ -223,6 +235,17 @@ async function checkRoutes(
   }
   // The check can take minutes, in which an operator may have released the keys.
   await hold?.confirm();
+}
+
+/** Throws `REPLAY_REFUSED`. */
+async function checkInbox(replay: UnitsRequest, opened: OpenedWork, hold: LiveHold | null): Promise<void> {
+  try {
+    await replay.inbox?.checkRange(replay, opened.range.after, hold);
+  } catch (error) {
+    // As in `checkRoutes`. The work knows the offset of each partition.
+    if (opened.isNew && hold?.isNew !== false) await opened.work(new Tally()).forget?.();
+    throw error;
+  }
 }
 
 /** For a run with progress and without a hold. One that an older release began never had a hold, and gets only a warning. */

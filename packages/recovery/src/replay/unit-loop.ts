@@ -2,6 +2,7 @@ import type { Position } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import type { ReplayHost } from './holds/hold-store.js';
 import type { LiveHold } from './holds/live-hold.js';
+import type { InboxReplay } from './inbox/inbox-replay.js';
 import type { OpenReplayRequest } from './reading/open-replay.js';
 import type { OpenWork } from './work/open-work.js';
 import type { PlanTerms, ReplayPlan } from './request/plan.js';
@@ -58,6 +59,7 @@ export interface UnitsRequest extends OpenReplayRequest {
   readonly openWork: OpenWork;
   readonly tally: Tally;
   readonly terms: PlanTerms;
+  readonly inbox: InboxReplay | null;
   /** Null if the replay holds no keys. An undefined key stands for all. */
   readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;
   /**
@@ -103,9 +105,13 @@ export class UnitLoop {
       if (!signal.aborted || error instanceof PipelineError) failure = { error };
     }
     await this.#units.close();
-    if (!isDone) await this.#keepHold(failure?.error);
+    // Another attempt would be refused too, so nothing is kept for one.
+    const isRefused = failure?.error instanceof PipelineError && failure.error.code === 'REPLAY_REFUSED';
+    const isOver = isDone || (isRefused && (await this.#releaseHold()));
+    if (!isOver) await this.#keepHold(failure?.error);
+    await this.#replay.inbox?.end(!isOver);
+    if (isOver) await this.#units.forget();
     if (failure !== null) throw failure.error;
-    if (isDone) await this.#units.forget();
     return isDone ? 'completed' : 'interrupted';
   }
 
@@ -149,6 +155,16 @@ export class UnitLoop {
   #stopUnit(): void {
     this.#unit?.hold?.stop();
     this.#unit?.stop();
+  }
+
+  /** False if the store fails. */
+  async #releaseHold(): Promise<boolean> {
+    try {
+      await this.#unit?.hold?.release();
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   async #keepHold(error: unknown): Promise<void> {

@@ -117,11 +117,13 @@ async function finish(running: Replay, options: AnyCommandOptions, streams: Stre
     await printSummary(running.summary(), options, streams);
     if (readThrown(error).code === 'REPLAY_EFFECTS_LOST')
       streams.stderr.write(`The replay must start over. Run:\n  ${commandOf(options)} --restart\n`);
-    else printResumeCommand(options, streams);
+    else if (readThrown(error).code !== 'REPLAY_REFUSED') printResumeCommand(options, streams);
     throw error;
   }
   progress.end();
   await printSummary(summary, options, streams);
+  // --allow-incomplete accepts a range that lacks events, and not a key that an inbox has refused.
+  if (summary.state === 'completed' && (summary.inbox?.refusedKeys ?? 0) > 0) return 'unknown';
   if (summary.state === 'completed')
     return summary.hasHistory && !summary.complete && options.allowIncomplete !== true
       ? 'unknown'

@@ -15,6 +15,7 @@ export function summaryText(summary: ReplaySummary, handler?: string): string {
   const { name, state, dryRun, events, keys, skipped, passedOver, retries, duration, rate } = summary;
   const counts = [
     `${amount(events, 'event')} of ${amount(keys, 'key')} ${dryRun ? 'would be ' : ''}handled`,
+    ...inboxCounts(summary),
     ...(skipped === 0 ? [] : [`${String(skipped)} filtered out`]),
     ...(passedOver === 0
       ? []
@@ -39,7 +40,20 @@ export function planText(summary: ReplaySummary, handler: string | undefined): s
   return `${planTable(summary, handler)}${previewText(summary)}${incompleteText(summary)}`;
 }
 
-function planTable({ name, plan, keyCounts }: ReplaySummary, handler: string | undefined): string {
+function inboxCounts({ inbox }: ReplaySummary): string[] {
+  if (inbox === undefined) return [];
+  const { recorded, leftToPipeline, refusedKeys } = inbox;
+  return [
+    `${String(recorded)} already in the inbox`,
+    ...(leftToPipeline === 0
+      ? []
+      : [`${String(leftToPipeline)} pending or parked, left to the live pipeline`]),
+    ...(refusedKeys === 0 ? [] : [`${amount(refusedKeys, 'key')} refused`]),
+  ];
+}
+
+function planTable(summary: ReplaySummary, handler: string | undefined): string {
+  const { name, plan, keyCounts, inbox } = summary;
   if (plan === undefined) return '';
   const { clears, keys, events, unfinished } = plan;
   const cleared =
@@ -53,6 +67,7 @@ function planTable({ name, plan, keyCounts }: ReplaySummary, handler: string | u
       'deliver',
       `${amount(events, 'event')}, to ${handler === undefined ? 'the live handler' : `the handler ${handler}`}`,
     ],
+    ...(inbox === undefined ? [] : [['leave out', inboxCounts(summary).join('; ')]]),
     ['keys', keysText(plan)],
     ...(handler === undefined ? [['live events', waits]] : []),
     ...(unfinished === null ? [] : [['unfinished', `${name} ${UNFINISHED[unfinished]}`]]),

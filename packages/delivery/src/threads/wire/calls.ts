@@ -10,6 +10,8 @@ export interface CallScope {
   readonly sessionId?: string | undefined;
   readonly replay?: boolean | undefined;
   readonly replayRun?: ReplayRun | null;
+  /** It changes only with `sessionId`. */
+  readonly usesLiveRecords?: boolean | undefined;
   readonly outboxServer?: string | null | undefined;
   /** It changes only with `sessionId`. */
   readonly storeServers?: string | null | undefined;
@@ -36,6 +38,7 @@ const CALL = 1;
 const REBUILD = 1;
 const FIRST_DELIVERY = 2;
 const OVERTAKEN = 4;
+const LIVE_RECORDS = 8;
 
 /**
  * Encodes a message: the enabled log levels, then the calls. A scope is written before the first call and whenever it
@@ -108,6 +111,7 @@ export class CallWriter {
     sessionId,
     outboxServer,
     storeServers = null,
+    usesLiveRecords,
     replay,
     replayRun = null,
     settledBefore,
@@ -125,7 +129,8 @@ export class CallWriter {
       this.#to.byte(
         (replayRun.isRebuild ? REBUILD : 0) |
           (replay === false ? FIRST_DELIVERY : 0) |
-          (replayRun.isOvertaken ? OVERTAKEN : 0),
+          (replayRun.isOvertaken ? OVERTAKEN : 0) |
+          (usesLiveRecords === true ? LIVE_RECORDS : 0),
       );
     }
     this.#replay = replay;
@@ -174,7 +179,12 @@ export class CallReader {
           ...((bits & REBUILD) !== 0 && { isRebuild: true }),
           ...((bits & OVERTAKEN) !== 0 && { isOvertaken: true }),
         };
-        this.#scope = { ...this.#scope, replayRun, ...((bits & FIRST_DELIVERY) !== 0 && { replay: false }) };
+        this.#scope = {
+          ...this.#scope,
+          replayRun,
+          ...((bits & FIRST_DELIVERY) !== 0 && { replay: false }),
+          ...((bits & LIVE_RECORDS) !== 0 && { usesLiveRecords: true }),
+        };
       }
       from.byte();
     }

@@ -23,7 +23,7 @@ export interface ReportedResult extends FailedResult {
 export type CallResult =
   | { readonly id: number; readonly kind: 'succeeded' | 'ignored' | 'not-called' }
   | { readonly id: number; readonly kind: 'progress' | 'queued' | 'dequeued' }
-  | { readonly id: number; readonly kind: 'wrote-events' | 'sent' }
+  | { readonly id: number; readonly kind: 'wrote-events' | 'sent' | 'hidden-inbox' }
   | (FailedResult & { readonly kind: 'failed'; readonly error: unknown })
   | ReportedResult;
 
@@ -38,6 +38,7 @@ const KINDS: readonly CallResult['kind'][] = [
   'dequeued',
   'wrote-events',
   'sent',
+  'hidden-inbox',
 ];
 
 export function writeResult(to: ByteWriter, result: CallResult): void {

@@ -133,6 +133,9 @@ export class CallRunner {
       sent: () => {
         results.add({ id, kind: 'sent' });
       },
+      metHiddenInbox: () => {
+        results.add({ id, kind: 'hidden-inbox' });
+      },
     };
   }
 
@@ -193,6 +196,7 @@ class WorkerScope implements HandlerScope {
   readonly replay: CallScope['replay'];
   readonly replayRun: CallScope['replayRun'];
   replayNotes: ReplayNotes | undefined;
+  readonly usesLiveRecords: CallScope['usesLiveRecords'];
   readonly outboxServer: CallScope['outboxServer'];
   readonly storeServers: CallScope['storeServers'];
   readonly settledBefore: string | null;
@@ -209,6 +213,7 @@ class WorkerScope implements HandlerScope {
       sessionId,
       replay,
       replayRun,
+      usesLiveRecords,
       outboxServer,
       storeServers,
       settledBefore,
@@ -220,6 +225,7 @@ class WorkerScope implements HandlerScope {
     this.sessionId = sessionId;
     this.replay = replay;
     this.replayRun = replayRun;
+    this.usesLiveRecords = usesLiveRecords;
     this.outboxServer = outboxServer;
     this.storeServers = storeServers;
     this.settledBefore = settledBefore;

@@ -3,6 +3,7 @@ import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import { Mistakes } from '../../config/mistakes.js';
 import { watchVariablesInThread } from '../../support/variable-reads.js';
+import { answerOf } from '../inbox-questions.js';
 import { SharedState } from '../shared-state.js';
 import { encodeThrown } from '../wire/thrown.js';
 import type { FromThread, ThreadData, ToThread } from '../messages.js';
@@ -51,6 +52,15 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   port.on('message', (message: ToThread) => {
     if (message instanceof ArrayBuffer) calls.take(message);
     else if (message.type === 'abort') calls.abort(message.id, message.reason);
+    else if (message.type === 'question')
+      answerOf(handlers, message.question).then(
+        (answer) => {
+          post({ type: 'answer', id: message.id, answer });
+        },
+        (error: unknown) => {
+          post({ type: 'answer', id: message.id, error: encodeThrown(error) });
+        },
+      );
     else void end(handlers);
   });
   post({ type: 'ready' });

@@ -3,6 +3,7 @@ import type { AbortWatch } from './abort-watch.js';
 import type { Method } from './before-call.js';
 import type { Listen } from './listeners.js';
 import type { StoredRecord } from './origins.js';
+import type { Sql } from './sql.js';
 import type { InboxTable, Pruning } from './table.js';
 
 /** The rows to insert into the inbox table. */
@@ -149,6 +150,8 @@ export interface Database<Tx> {
    * @throws the server's error if an open transaction has inserted one of the records
    */
   tryLock(records: InboxRecords): Promise<void>;
+  /** Runs statements on the primary, outside the transactions of events. They are committed when it resolves. */
+  within<T>(work: (sql: Sql) => Promise<T>): Promise<T>;
   /** The most connections of the pool. Infinity if it is unknown. */
   readonly size: number;
   /** The number of callers that wait for a connection of the pool. Infinity if it is unknown. */

@@ -74,6 +74,21 @@ export class InboxEndedError extends PermanentError {
   }
 }
 
+/** A replay has reached an inbox through the user's function. */
+export class InboxHiddenError extends PermanentError {
+  /**
+   * A replay has reached an inbox through a function of yours, so it could not check the inbox's records. The inbox has applied
+   * nothing. Make the inbox itself the handler or a route, or rebuild.
+   */
+  readonly code = 'INBOX_HIDDEN';
+
+  constructor() {
+    super(
+      'This inbox is called by another function, so a replay cannot check its records. Make the inbox itself the handler or a route, or rebuild.',
+    );
+  }
+}
+
 export function configError(problem: string): InboxError {
   return new InboxError('INBOX_CONFIG', problem, 'Correct the arguments of inbox(pool, effect, { … }).');
 }

@@ -1,9 +1,7 @@
 import {
-  advise,
   callRecordOf,
   makePasteable,
   pasteable,
-  strandline,
   warning,
   type HandlerContext,
   type OutboxEvent,
@@ -29,6 +27,7 @@ import { isRefusedCommit } from './postgres-guard.js';
 import { Pruner } from './pruner.js';
 import { refuseSameName, type Passed } from './same-name.js';
 import type { ServerWatch } from './server-watch.js';
+import { LastingRecords } from './lasting-records.js';
 import { Leases, type Lease } from './leases.js';
 import { Turns, type Turn } from './turns.js';
 
@@ -52,6 +51,7 @@ interface EventRecords {
 
 /** Commits an effect and the records of its events in one transaction. */
 export class Inbox<Tx> {
+  readonly lasting: LastingRecords;
   readonly #database: Database<Tx>;
   readonly #name: string | null;
   readonly #keep: number;
@@ -64,11 +64,17 @@ export class Inbox<Tx> {
   readonly #abandoned = new AbandonedTransactions();
   /** The check of the table while it runs, true once it has passed, and null when it is due. */
   #prepared: Promise<void> | true | null = null;
-  /** The last replay run that skipped a recorded event. */
-  #warnedRunId: string | null = null;
   #hasWarnedOfGrants = false;
 
-  constructor(database: Database<Tx>, { name, keep }: ValidOptions, watch: ServerWatch | null, pool: object) {
+  constructor(
+    database: Database<Tx>,
+    options: ValidOptions,
+    watch: ServerWatch | null,
+    pool: object,
+    effect?: object,
+  ) {
+    const { name, keep } = options;
+    this.lasting = new LastingRecords(database, options, effect);
     this.#watch = watch;
     this.#database = database;
     this.#name = name;
@@ -98,6 +104,8 @@ export class Inbox<Tx> {
     ctx: HandlerContext,
     effect: (tx: Tx, events: readonly OutboxEvent[], open: OpenTransaction) => unknown,
   ): Promise<void> {
+    const isLastingReplay = this.lasting.isUsedBy(ctx);
+    if (isLastingReplay) await this.lasting.refuseHidden(events, ctx);
     this.#watch?.check(ctx, null);
     this.#backoff.check();
     const abort = new AbortWatch(ctx, this.#allowances.of(events));
@@ -117,7 +125,7 @@ export class Inbox<Tx> {
       }
       this.#backoff.committed();
       this.#allowances.forget(events);
-      if (!this.#pruner.isDue(ctx)) this.#leases.done(lease);
+      if (isLastingReplay || !this.#pruner.isDue(ctx)) this.#leases.done(lease);
       else {
         const inbox = this.#name ?? ctx.pipeline;
         await this.#leases.release(connection, () =>
@@ -287,10 +295,12 @@ export class Inbox<Tx> {
     return outcome === 'read-only' ? this.#backoff.refused(error, ctx) : error;
   }
 
-  /** Each run of a replay has its own records. An inbox with a `name` shares the live ones instead, except in a rebuild. */
+  /** A rebuild has its own records for each run, and so has a replay to another handler, unless the inbox has a `name`. */
   #recordsFor(events: readonly OutboxEvent[], ctx: HandlerContext): EventRecords {
-    const run = this.#name === null || ctx.replayRun?.isRebuild === true ? ctx.replayRun : null;
-    const server = callRecordOf(ctx)?.outboxServer ?? null;
+    const isLasting = this.lasting.isUsedBy(ctx);
+    const run = isLasting ? null : ctx.replayRun;
+    const call = callRecordOf(ctx);
+    const server = call?.outboxServer ?? null;
     const digests = withOrigins(events, digestsOf(events, run?.id), server);
     // Live events that were waiting during a rebuild must not be applied on top of it.
     const rebuilds = run ? (this.#name ?? run.rebuilds) : null;
@@ -298,7 +308,10 @@ export class Inbox<Tx> {
     const live = rebuilds === null ? undefined : recordsOf(rebuilds, liveDigests);
     // The live pipeline can continue the run of a rebuild, so its records are under that pipeline's name.
     const records = recordsOf(
-      (run?.isRebuild === true ? rebuilds : null) ?? this.#name ?? ctx.pipeline,
+      (run?.isRebuild === true ? rebuilds : null) ??
+        this.#name ??
+        (isLasting ? call?.eventsOf : null) ??
+        ctx.pipeline,
       digests,
     );
     return { records, digests, live, liveDigests };
@@ -342,14 +355,6 @@ export class Inbox<Tx> {
   #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {
     const ids = events.filter((event) => !fresh.has(event)).map(({ id }) => id);
     ctx.log.debug({ ids }, 'Skipped events that the inbox has already recorded.');
-    const run = ctx.replayRun ?? null;
-    if (this.#name === null || run === null || run.isRebuild === true || this.#warnedRunId === run.id) return;
-    this.#warnedRunId = run.id;
-    const remedy = advise`To apply them again, run ${strandline('rebuild')}, with this replay's options for the handler and the keys.`;
-    ctx.log.warn(
-      { inbox: this.#name, ...pasteable(warning('REPLAY_DESTINATION', remedy), callRecordOf(ctx)?.eventsOf) },
-      'This inbox has a name, so the replay skips events that it has recorded.',
-    );
   }
 
   /** Concurrent calls share one check. After a failure, the next call repeats it. */

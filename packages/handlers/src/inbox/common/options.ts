@@ -6,7 +6,7 @@ import { configError } from './errors.js';
 export interface InboxOptions {
   /**
    * The name under which events are recorded: 1 to 50 characters of a-z, 0-9, - and _. Two inboxes of one pipeline need different
-   * names. Without one, events are recorded under the name of the pipeline, or of the replay that delivers them.
+   * names. Without one, events are recorded under the name of the pipeline, or of a replay to another handler.
    */
   readonly name?: string;
   /**
@@ -18,8 +18,8 @@ export interface InboxOptions {
   readonly create?: boolean;
   /**
    * A record is deleted once the saved offset is this far past it: from one second to one year. Default one day. It must
-   * exceed the longest time that a process can be suspended with handlers in flight, and the clock difference between the two
-   * databases.
+   * exceed the longest time that a process can be suspended with handlers in flight, and ten times the clock difference between the
+   * two databases. A replay reaches back only as far as the records do.
    */
   readonly keep?: Duration;
   /**

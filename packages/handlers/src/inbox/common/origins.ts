@@ -102,6 +102,31 @@ export function unrecorded(
 }
 
 /**
+ * What the stored records say of each event, whatever the other events are. `same id`: only another event with its id is recorded.
+ *
+ * @param related all records of their ids
+ */
+export function statesOf(
+  events: readonly OutboxEvent[],
+  digests: readonly EventDigests[],
+  related: readonly StoredRecord[],
+  keep: number,
+): ('recorded' | 'same id' | 'missing')[] {
+  const records = new Map<string, StoredRecord[]>();
+  for (const record of related)
+    records.set(prefixOf(record.digest), [...(records.get(prefixOf(record.digest)) ?? []), record]);
+  return events.map((event, index) => {
+    const { id = '', origin = null } = digests[index] ?? {};
+    const own = records.get(prefixOf(id));
+    if (own === undefined) return 'missing';
+    if (origin === null || own.some(({ digest }) => digest === origin)) return 'recorded';
+    return repeatsAny(event, { id, origin }, own, { keep, onDoubt: () => undefined })
+      ? 'recorded'
+      : 'same id';
+  });
+}
+
+/**
  * A bare id record has only its time, by which a clock that is behind looks like a new row with an old id. The releases that wrote
  * it let the clocks differ by `keep`, and forbade reusing an id within `keep`, so it counts for that long. That ends early if a
  * later origin record shows that two different events have had the id.

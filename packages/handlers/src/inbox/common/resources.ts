@@ -1,5 +1,6 @@
 import type { PipelineResource } from '@strandline/core';
 import { errorKind } from './driver-errors.js';
+import { namesInTable } from './expiry.js';
 import type { InboxTable } from './table.js';
 
 /** Rows for each statement, so that no transaction is long. */
@@ -14,7 +15,7 @@ export async function inboxResources(
   name: string | null,
   pipelines: readonly string[],
 ): Promise<PipelineResource[]> {
-  const where = `inbox in (${(name === null ? pipelines : [name]).map(dialect.literal).join(', ')})`;
+  const where = `inbox in (${(name === null ? pipelines : [name]).flatMap(namesInTable).map(dialect.literal).join(', ')})`;
   const countRows = async (): Promise<number> =>
     Number((await sql(`select count(*) as n from ${table} where ${where}`))[0]?.[0]);
   let detail: string | undefined;

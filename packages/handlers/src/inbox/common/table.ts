@@ -2,6 +2,7 @@ import type { InboxFacts, TableState } from './diagnose.js';
 import { errorKind, isFromServer } from './driver-errors.js';
 import { missingTableError, wrongTableError } from './errors.js';
 import type { TableName } from './options.js';
+import type { StoredRecord } from './origins.js';
 import type { Script, Sql } from './sql.js';
 
 /** Selects the records to delete, and limits their number. */
@@ -18,6 +19,12 @@ export interface Pruning {
 export interface TableDialect {
   readonly quote: (table: TableName) => string;
   readonly literal: (text: string) => string;
+  /** Expressions for hex digits as bytes, and for Unix milliseconds as a time. */
+  readonly bytes: (hex: string) => string;
+  readonly time: (milliseconds: number) => string;
+  /** The reverse, for expressions. */
+  readonly hex: (bytes: string) => string;
+  readonly milliseconds: (time: string) => string;
   ddl(table: TableName): string[];
   /** What is wrong with the table's definition. Null if it is right, and undefined if there is no such table. */
   problemOf(sql: Sql, table: TableName): Promise<string | null | undefined>;
@@ -34,8 +41,14 @@ export interface TableDialect {
     table: string,
     records: { readonly inbox: string; readonly digests: readonly string[] },
   ): Promise<void>;
-  /** Deletes the oldest expired records, and returns their number. */
-  prune(sql: Sql, table: string, pruning: Pruning): Promise<number>;
+  /** All records of the ids that have these digests. */
+  related(sql: Sql, table: string, inbox: string, digests: readonly string[]): Promise<StoredRecord[]>;
+  /** An expression for the time before which records have expired. */
+  cutoff(pruning: Pruning): string;
+  /** Conditions that leave out the records that must not expire. */
+  readonly spared?: (sql: Sql, table: string, inbox: string) => Promise<string[]>;
+  /** A statement that deletes the oldest of the records that match. */
+  deleteOldest(table: string, where: string, pruning: Pruning): string;
 }
 
 /** What a table outside the application's schema needs beside its own DDL. */

@@ -13,6 +13,7 @@ import {
   type Shared,
 } from '../common/database.js';
 import { InboxEndedError, rolledBackError } from '../common/errors.js';
+import { Expiry } from '../common/expiry.js';
 import type { OrmAddress } from './address.js';
 import type { Confirmations } from './confirmations.js';
 import type { OrmDialect, OrmSession } from './dialect.js';
@@ -191,7 +192,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
 
   prune(pruning: Pruning): Promise<number> {
     const { transactions, table } = this.#parts;
-    return transactions.within((sql) => table.dialect.prune(sql, table.name, pruning));
+    return transactions.within((sql) => new Expiry(table.dialect, sql, table.name, pruning).prune(pruning));
   }
 
   release(): void {

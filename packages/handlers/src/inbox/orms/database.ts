@@ -13,6 +13,7 @@ import { isInMysqlTransaction, ormMysql } from './mysql.js';
 import { isInPostgresTransaction, ormPostgres, selectCommitted } from './postgres.js';
 import { OrmTransactions } from './transactions.js';
 import { recognize } from './libraries/recognize.js';
+import type { Sql } from '../common/sql.js';
 import type { InboxTable } from '../common/table.js';
 
 /** The default of the drivers under the libraries that do not tell their own. */
@@ -86,6 +87,10 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     } finally {
       await end('rollback');
     }
+  }
+
+  within<T>(work: (sql: Sql) => Promise<T>): Promise<T> {
+    return this.#transactions.within(work);
   }
 
   /** While transactions wait, the pool is evidently no larger than the most that it has served. */

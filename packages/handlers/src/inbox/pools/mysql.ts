@@ -14,6 +14,8 @@ import {
   type Shared,
 } from '../common/database.js';
 import { commitError, InboxEndedError, rolledBackError } from '../common/errors.js';
+import { Expiry } from '../common/expiry.js';
+import type { Sql } from '../common/sql.js';
 import { deleteMark, insertMark } from '../statements/mysql-marks.js';
 import {
   deleteRecords,
@@ -79,6 +81,20 @@ export class MysqlDatabase implements Database<PoolConnection> {
     } finally {
       // The pool's sessions may be without `autocommit`.
       await tx.query('ROLLBACK').then(tx.release.bind(tx), tx.destroy.bind(tx));
+    }
+  }
+
+  async within<T>(work: (sql: Sql) => Promise<T>): Promise<T> {
+    const tx = await this.#pool.getConnection();
+    try {
+      const result = await work(sqlOn(tx));
+      // The pool's sessions may be without `autocommit`.
+      await tx.query('COMMIT');
+      tx.release();
+      return result;
+    } catch (error) {
+      await tx.query('ROLLBACK').then(tx.release.bind(tx), tx.destroy.bind(tx));
+      throw error;
     }
   }
 
@@ -217,7 +233,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
   }
 
   prune(pruning: Pruning): Promise<number> {
-    return MYSQL_TABLE.prune(this.#session.sql, this.#session.table, pruning);
+    return new Expiry(MYSQL_TABLE, this.#session.sql, this.#session.table, pruning).prune(pruning);
   }
 
   async #seesRecords(): Promise<boolean> {

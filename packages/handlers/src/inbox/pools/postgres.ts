@@ -26,7 +26,8 @@ import { fencePostgres } from './fence.js';
 import { placeOnPostgres } from './home.js';
 import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
 import { POSTGRES_TABLE } from '../statements/postgres-table.js';
-import { cellsOf, type Script } from '../common/sql.js';
+import { Expiry } from '../common/expiry.js';
+import { cellsOf, type Script, type Sql } from '../common/sql.js';
 import { InboxTable, type Pruning } from '../common/table.js';
 
 export class PostgresDatabase implements Database<PoolClient> {
@@ -77,6 +78,10 @@ export class PostgresDatabase implements Database<PoolClient> {
         .rollback()
         .then(connection.release.bind(connection), connection.destroy.bind(connection));
     }
+  }
+
+  within<T>(work: (sql: Sql) => Promise<T>): Promise<T> {
+    return work(sqlOn(this.#pool));
   }
 
   get size(): number {
@@ -199,7 +204,7 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
   }
 
   prune(pruning: Pruning): Promise<number> {
-    return POSTGRES_TABLE.prune(sqlOn(this.tx), this.#table, pruning);
+    return new Expiry(POSTGRES_TABLE, sqlOn(this.tx), this.#table, pruning).prune(pruning);
   }
 
   release(): void {

@@ -113,8 +113,8 @@ export async function refuseMarked(
 }
 
 /** The records that share an id with these. */
-async function selectRelated(
-  { sql, table }: RecordSession,
+export async function selectRelated(
+  { sql, table }: Pick<RecordSession, 'sql' | 'table'>,
   inbox: string,
   digests: readonly string[],
 ): Promise<StoredRecord[]> {

@@ -1,6 +1,7 @@
 import { backquoteTable, mysqlErrorKind } from '@strandline/sql';
 import { PRIVILEGES } from '../common/diagnose.js';
 import { selectMarks } from './mysql-marks.js';
+import { selectRelated } from './mysql-records.js';
 import { literal } from './mysql-send.js';
 import type { TableName } from '../common/options.js';
 import type { Sql } from '../common/sql.js';
@@ -23,6 +24,10 @@ const COLUMNS = /^event binary\(32\), inbox varchar\(\d+\), recorded_at datetime
 export const MYSQL_TABLE: TableDialect = {
   quote: backquoteTable,
   literal,
+  bytes: (hex) => `x'${hex}'`,
+  time: (milliseconds) => timeOf(new Date(milliseconds).toISOString()),
+  hex: (bytes) => `LOWER(HEX(${bytes}))`,
+  milliseconds: (time) => `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ${time}) DIV 1000`,
 
   ddl: (table) => [
     `CREATE TABLE IF NOT EXISTS ${backquoteTable(table)} (inbox VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, event BINARY(32) NOT NULL, recorded_at DATETIME(6) NOT NULL, PRIMARY KEY (inbox, event), KEY recorded (inbox, recorded_at)) ENGINE=InnoDB`,
@@ -62,19 +67,23 @@ export const MYSQL_TABLE: TableDialect = {
       WHERE inbox = ${literal(inbox)} AND event IN (x'${digests.join("',x'")}') FOR UPDATE NOWAIT`);
   },
 
-  async prune(sql, table, { inbox, settledBefore, keep, limit }) {
-    const settled = literal(settledBefore.replace('T', ' ').replace('Z', ''));
-    // The records of half an effect stay until an operator has dealt with them.
-    const marked = (await selectMarks(sql, table, inbox)).map((at) => `AND recorded_at <> '${at}'`);
-    const expired = `FROM ${table} WHERE inbox = ${literal(inbox)} ${marked.join(' ')}
-      AND recorded_at < LEAST(CAST(${settled} AS DATETIME(6)), UTC_TIMESTAMP(6)) - INTERVAL ${String(keep * 1_000)} MICROSECOND
-      ORDER BY recorded_at LIMIT ${String(limit)}`;
-    // Not every library returns the number of deleted rows.
-    const count = Number((await sql(`SELECT COUNT(*) AS n FROM (SELECT 1 ${expired}) AS expired`))[0]?.[0]);
-    if (count > 0) await sql(`DELETE ${expired}`);
-    return count;
-  },
+  related: (sql, table, inbox, digests) => selectRelated({ sql, table }, inbox, digests),
+
+  cutoff: ({ settledBefore, keep }) =>
+    `LEAST(${timeOf(settledBefore)}, UTC_TIMESTAMP(6)) - INTERVAL ${String(keep * 1_000)} MICROSECOND`,
+
+  // The records of half an effect stay until an operator has dealt with them.
+  spared: async (sql, table, inbox) =>
+    (await selectMarks(sql, table, inbox)).map((at) => `recorded_at <> '${at}'`),
+
+  deleteOldest: (table, where, { limit }) =>
+    `DELETE FROM ${table} WHERE ${where} ORDER BY recorded_at LIMIT ${String(limit)}`,
 };
+
+/** @param instant ISO 8601 UTC */
+function timeOf(instant: string): string {
+  return `CAST(${literal(instant.replace('T', ' ').replace('Z', ''))} AS DATETIME(6))`;
+}
 
 /** EXPLAIN checks a statement's privileges without running it. */
 export async function lacks(

@@ -2,6 +2,7 @@ import { postgresLiteral, privateTable, quoteName, quoteTable } from '@strandlin
 import { PRIVILEGES } from '../common/diagnose.js';
 import type { TableName } from '../common/options.js';
 import type { TableDialect } from '../common/table.js';
+import { selectRelated } from './postgres-records.js';
 
 const COLUMNS = 'event bytea, inbox text, recorded_at timestamp with time zone';
 
@@ -23,6 +24,10 @@ function regclassOf(table: TableName): string {
 export const POSTGRES_TABLE: TableDialect = {
   quote: quoteTable,
   literal: postgresLiteral,
+  bytes: (hex) => `decode('${hex}', 'hex')`,
+  time: (milliseconds) => `'${new Date(milliseconds).toISOString()}'::timestamptz`,
+  hex: (bytes) => `encode(${bytes}, 'hex')`,
+  milliseconds: (time) => `floor(extract(epoch FROM ${time}) * 1000)::text`,
 
   ddl: (table) => [
     privateTable(
@@ -69,18 +74,14 @@ export const POSTGRES_TABLE: TableDialect = {
       FROM unnest('{${digests.join()}}'::text[]) AS digest ON CONFLICT (inbox, event) DO NOTHING`);
   },
 
-  async prune(sql, table, { inbox, settledBefore, keep, limit }) {
-    // SKIP LOCKED would need the privilege to update, which the inbox's user does not get. Only another clean-up locks old records.
-    const rows = await sql(
-      `WITH gone AS (DELETE FROM ${table} USING (
-        SELECT event FROM ${table}
-          WHERE inbox = ${postgresLiteral(inbox)} AND recorded_at <
-            least(${postgresLiteral(settledBefore)}::timestamptz, statement_timestamp()) - ${String(keep)} * interval '1 millisecond'
-          ORDER BY recorded_at LIMIT ${String(limit)}
-        ) AS old
-        WHERE inbox = ${postgresLiteral(inbox)} AND ${table}.event = old.event RETURNING 1)
-      SELECT count(*)::text AS deleted FROM gone`,
-    );
-    return Number(rows[0]?.[0]);
-  },
+  related: (sql, table, inbox, digests) =>
+    selectRelated(sql, table, { inbox, digests, hasOrigins: true }, digests),
+
+  cutoff: ({ settledBefore, keep }) =>
+    `least(${postgresLiteral(settledBefore)}::timestamptz, statement_timestamp()) - ${String(keep)} * interval '1 millisecond'`,
+
+  // SKIP LOCKED would need the privilege to update, which the inbox's user does not get. Only another clean-up locks old records.
+  deleteOldest: (table, where, { inbox, limit }) =>
+    `DELETE FROM ${table} USING (SELECT event FROM ${table} WHERE ${where} ORDER BY recorded_at LIMIT ${String(limit)}) AS old
+      WHERE inbox = ${postgresLiteral(inbox)} AND ${table}.event = old.event`,
 };

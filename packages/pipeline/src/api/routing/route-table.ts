@@ -92,6 +92,11 @@ export class RouteTable {
     return [...this.#calls.keys()];
   }
 
+  /** Where the event's type leads. */
+  targetOf({ type }: OutboxEvent): Target | 'ignore' | 'fail' {
+    return this.#routes.get(type)?.handle ?? this.#unknown;
+  }
+
   /** Null if it refuses no event, so that a rebuild need not read its events twice. */
   get check(): RouteCheck | null {
     const hasSchema = [...this.#routes.values()].some((route) => route.schema !== undefined);
@@ -110,7 +115,7 @@ export class RouteTable {
 
   /** False for an event that is ignored, which is recorded on the context. */
   accepts(event: OutboxEvent, ctx: HandlerContext): boolean {
-    if ((this.#routes.get(event.type)?.handle ?? this.#unknown) !== 'ignore') return true;
+    if (this.targetOf(event) !== 'ignore') return true;
     // It fails in `dispatch`, where that stops only its own key of a batch.
     if (this.#missOf(event, ctx) !== null) return true;
     callRecordOf(ctx)?.markIgnored(event);

@@ -8,6 +8,7 @@ import {
   remoteClearingOf,
   SENDS_EVENTS,
   sendsEvents,
+  setInboxAccess,
   setRouteCheck,
   type HandlerParts,
 } from '@strandline/core';
@@ -15,6 +16,7 @@ import { ownHandler } from '@strandline/core/mistakes';
 import { BatchRouting, type Context, type Dispatch } from './batch-routing.js';
 import { effectAsHandler, routeAsEffect } from './errors.js';
 import { RouteTable } from './route-table.js';
+import { routedInboxes } from './routed-inboxes.js';
 import type { CompleteRoutes, RouteOptions, Router, Routes, SchemaMap } from './types.js';
 
 /**
@@ -40,6 +42,7 @@ export function route(routes: unknown, options: RouteOptions): Router {
   });
   markAsRouter(router, 'route');
   setRouteCheck(router, table.check);
+  setInboxAccess(router, routedInboxes(table));
   return Object.assign(router, combinedParts(table.targets));
 }
 
@@ -69,6 +72,7 @@ export function routeEffect<Tx>(routes: unknown, options: RouteOptions<[tx: Tx]>
   const router = ownHandler(routeAll, 1);
   markAsRouter(router, 'routeEffect');
   setRouteCheck(router, table.check);
+  setInboxAccess(router, routedInboxes(table));
   return router;
 }
 

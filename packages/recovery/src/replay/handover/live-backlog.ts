@@ -16,6 +16,7 @@ import {
   pages,
   repairOf,
   relationTo,
+  storedAs,
   UNKNOWN_KEY,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -37,7 +38,7 @@ const LETTERS_PER_QUERY = 20;
 type Reader = Pick<LogReader, 'compare' | 'identity' | 'start'>;
 
 /**
- * Tells a rebuild which events the live pipeline has yet to deliver, and which an operator has discarded. The owner may
+ * Tells a rebuild, or a replay into an inbox, which events the live pipeline has yet to deliver, and which an operator has discarded. The owner may
  * be another process, so the answers come from the stores.
  *
  * An event is _parked_ if it has a waiting dead letter, and _pending_ if the saved offset does not cover it. With the
@@ -58,10 +59,11 @@ export class LiveBacklog {
   readonly #last: Set<string> | null;
   /** By key, the first answer of `isOvertaken`. */
   readonly #overtaken = new Map<string, boolean>();
-  /** The names of the skipped dead letters, if a repair is unfinished, and for each the first answer of `isSkippedBehindPending`. */
+  /** The names of the skipped dead letters, in a replay or an unfinished repair, and for each the first answer of `isSkippedBehindPending`. */
   readonly #skipped = new Set<string>();
   readonly #behindPending = new Map<string, boolean>();
   readonly #hold: LiveHold | null;
+  readonly #isReplay: boolean;
   /** By name, the positions in the log of events that may be pending, and that the rebuild takes from the table. */
   readonly #positions = new Map<string, Position>();
   /** The ids of the rows that an unfinished repair has yet to deliver, whatever position they have in the replay. */
@@ -73,6 +75,7 @@ export class LiveBacklog {
   constructor({ config, request, signal, log }: OpenReplayRequest, reader: Reader, hold: LiveHold | null) {
     this.#last = request.mode === 'rebuild' && request.isLive && !request.dryRun ? new Set() : null;
     this.#hold = hold;
+    this.#isReplay = request.mode === 'replay';
     this.#config = config;
     this.discarded = new DiscardedEvents(config);
     this.#opening = { pipeline: config.name, signal, log };
@@ -101,11 +104,17 @@ export class LiveBacklog {
    * both.
    */
   async #load(keys: readonly string[] | undefined): Promise<void> {
-    const { name } = this.#config;
+    const name = storedAs(this.#config);
     const { offset, saved } = await loadProgress(this.#config);
     const waiting = new Map<string, string>();
     const isInRepair = this.#last !== null && offset !== null && repairOf(offset.watermark) !== null;
-    const states = ['waiting', 'discarded', ...(isInRepair ? (['skipped'] as const) : [])] as const;
+    // An operator may retry a skipped dead letter between two of these lists, so a replay asks for the waiting ones twice.
+    const further = this.#isReplay
+      ? (['skipped', 'waiting'] as const)
+      : isInRepair
+        ? (['skipped'] as const)
+        : [];
+    const states = ['waiting', 'discarded', ...further] as const;
     await this.#withClient(async (client) => {
       const isByKey =
         keys !== undefined && (await client.counts(name)).waiting >= keys.length * LETTERS_PER_QUERY;
@@ -178,7 +187,10 @@ export class LiveBacklog {
   }
 
   isSkipped(event: OutboxEvent): boolean {
-    return this.#skipped.size > 0 && this.#skipped.has(nameOf(event));
+    return (
+      this.#skipped.size > 0 &&
+      (this.#isReplay ? namesOf(event) : [nameOf(event)]).some((name) => this.#skipped.has(name))
+    );
   }
 
   /**

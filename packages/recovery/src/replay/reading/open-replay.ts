@@ -26,6 +26,7 @@ import { openUpTo } from '../../history/open-log.js';
 import { pinWhileUnfinished, unpin } from '../../history/pin.js';
 import { Restorer } from '../../history/restore.js';
 import { withCorrections } from './corrected-log.js';
+import type { EventSelection } from './log-slice.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
 import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from '../report/incomplete.js';
 import type { ReplayRequest } from '../request/options.js';
@@ -48,6 +49,21 @@ export interface OpenReplayRequest {
    * an older copy.
    */
   readonly liveOffsets?: PipelineOffsets;
+  readonly sieve?: Sieve | undefined;
+}
+
+/** Makes the function that leaves out further events of one reader, after all other filters. */
+export type Sieve = (replay: OpenReplayRequest, reader: LogReader) => NonNullable<EventSelection['narrow']>;
+
+/** Adds the replay's sieve to a selection. */
+export function sieved(
+  selection: EventSelection,
+  replay: OpenReplayRequest,
+  reader: LogReader,
+): EventSelection {
+  const last = replay.sieve?.(replay, reader);
+  if (last === undefined) return selection;
+  return { ...selection, narrow: async (events) => last((await selection.narrow?.(events)) ?? events) };
 }
 
 export interface OpenedReplay extends Pick<OpenedRange, 'reader' | 'omissions' | 'tableOrder'> {

@@ -1,6 +1,7 @@
 import { advise, joined, pasteable, strandline, type Remedy } from '@strandline/core';
 import { entryKey, problemOf, type PipelineError } from '@strandline/delivery';
 import { REFORMATTED } from '../../history/restore.js';
+import { flag } from '../request/command.js';
 
 /*
  * A summary says in plain sentences what a replay lacks, and the plan of several keys stores them. Some end in advice
@@ -35,6 +36,12 @@ export function withoutDiscarded(key: string): Remedy {
   return advise`If it was the first, as when its row was replaced with a corrected one, ${rebuild} rebuilds the key without that one.`;
 }
 
+/** @param handler a name in `handlers`; empty for the live handler */
+export function rebuildKey(key: string, handler = ''): Remedy {
+  const rebuild = strandline('rebuild', ...flag('--key', key), ...flag('--handler', handler || undefined));
+  return advise`To clear the key and deliver all its events, run ${rebuild}.`;
+}
+
 /**
  * The error as a sentence of a summary: its problem, and the advice that concerns this one event.
  *
@@ -49,6 +56,7 @@ export function sentenceFrom(error: PipelineError, key?: string): string {
 interface Subject {
   readonly replay?: string | undefined;
   readonly key?: string | undefined;
+  readonly handler?: string;
 }
 
 /** Turns plain sentences back into a `Remedy`, by finding the commands that they name. */
@@ -71,14 +79,14 @@ export function splitAdvice(
   return { problem, advice: joined(found) };
 }
 
-function adviceIn(sentences: string, { replay, key }: Subject): Remedy[] {
+function adviceIn(sentences: string, { replay, key, handler }: Subject): Remedy[] {
   // Most sentences name no command, and a summary can have one for each of a million keys.
   if (!sentences.includes('`')) return [];
   const all = [
     REPAIR_FIRST,
     LIST_MISSED,
     REFORMATTED,
-    ...(key === undefined ? [] : [withoutDiscarded(key)]),
+    ...(key === undefined ? [] : [withoutDiscarded(key), rebuildKey(key, handler)]),
     lastResort(replay),
   ];
   return all.filter(({ remedy }) => sentences.includes(remedy));

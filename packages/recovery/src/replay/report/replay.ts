@@ -63,7 +63,7 @@ export type { IncompleteKey };
 export interface ReplaySummary extends ReplayStatus {
   /** For a dry run that has completed. */
   readonly plan?: ReplayPlan;
-  /** For a replay of several keys. */
+  /** For a replay of several keys, or into an inbox. */
   readonly incompleteKeys?: readonly IncompleteKey[];
   /**
    * Keys that a rebuild has ended at a parked or pending event, because that has failed. The live pipeline delivers it and the
@@ -115,6 +115,16 @@ export interface ReplayWork {
   readonly isSaved?: boolean;
 }
 
+/** What a replay has left out of the events for an inbox. Those that it applies are its `events`. */
+export interface InboxCounts {
+  /** Events that the inbox already had. */
+  readonly recorded: number;
+  /** Pending and parked events, which the live pipeline will apply. */
+  readonly leftToPipeline: number;
+  /** Keys that get no event, because that could apply one twice or out of order. They are among `incompleteKeys`. */
+  readonly refusedKeys: number;
+}
+
 /** The facts about a replay's range that are known before its first event. */
 export interface ReplayPreview {
   /** False if the range lacks events, or may lack some. */
@@ -125,6 +135,8 @@ export interface ReplayPreview {
   readonly tableOrder: string | null;
   /** Without a history, a replay reaches back only as far as the log does. */
   readonly hasHistory: boolean;
+  /** Present if the handler is an inbox, or a route with one, so that the replay applies only what that lacks. */
+  readonly inbox?: InboxCounts;
   /**
    * Sentences about a request that may not do what is meant. A status or summary adds those about what the handler has done in this
    * process. Absent if there are none.

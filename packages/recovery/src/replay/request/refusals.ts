@@ -23,9 +23,11 @@ export function useRebuild(request: ReplayRequest, config: PipelineConfig): Reme
  * nothing, so it would count its events twice.
  *
  * A part of the events can still be wanted, as when the handler has missed exactly those. The operator says so with
- * `allowIncomplete`. The whole range is always refused, because it can only be meant as a rebuild.
+ * `allowIncomplete`, and an inbox knows it by itself. The whole range is always refused, because it can only be meant as a rebuild.
+ *
+ * @param isInbox every event reaches an inbox that skips those which it has applied
  */
-export function refuseRepeats(request: ReplayRequest, config: PipelineConfig): void {
+export function refuseRepeats(request: ReplayRequest, config: PipelineConfig, isInbox: boolean): void {
   const { mode, former, filter, allowIncomplete } = request;
   if (mode === 'rebuild' || former !== undefined || config.code.current?.onReplayStart === undefined) return;
   const facts = { key: filter.key };
@@ -36,13 +38,32 @@ export function refuseRepeats(request: ReplayRequest, config: PipelineConfig): v
       useRebuild(request, config),
       facts,
     );
-  if (!allowIncomplete)
+  if (!allowIncomplete && !isInbox)
     throw new PipelineError(
       'REPLAY_INCOMPLETE',
       'The range or the type leaves out events of the replayed keys, so the replay could not restore what onReplayStart clears. Nothing was changed.',
       useRebuild(request, config),
       facts,
     );
+}
+
+/**
+ * For a replay that has reached an inbox through the user's function. It ends for good.
+ *
+ * @param handled the events that the handler has finished before
+ */
+export function hiddenInboxError(
+  request: ReplayRequest,
+  config: PipelineConfig,
+  handled: number,
+): PipelineError {
+  const before =
+    handled === 0 ? '' : ` Other parts of the handler have had ${String(handled)} of the events again.`;
+  return new PipelineError(
+    'REPLAY_REFUSED',
+    `The handler calls an inbox from a function, where a replay cannot check the inbox's records, so it could apply events a second time or out of order. That inbox has refused.${before} No key stays held.`,
+    advise`Make the inbox itself the handler, or a route of route(), and replay again. ${useRebuild(request, config)}`,
+  );
 }
 
 /** Throws `REPLAY_CONFIG` for a rebuild in which nothing would clear the keys. */

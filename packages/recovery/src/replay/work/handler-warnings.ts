@@ -41,6 +41,8 @@ interface LiveState {
  * the replay sends an event that the live pipeline has settled, and tells the operator how to decide.
  */
 export class HandlerWarnings implements ReplayNotes {
+  /** This is no warning: `HandlerWork` ends the replay. */
+  hasMetHiddenInbox = false;
   readonly #replay: OpenReplayRequest;
   readonly #log: Pick<LogReader, 'compare'>;
   readonly #tally: Tally;
@@ -56,6 +58,10 @@ export class HandlerWarnings implements ReplayNotes {
 
   wroteEvents(): void {
     this.#warn('wrote events', WROTE_EVENTS);
+  }
+
+  metHiddenInbox(): void {
+    this.hasMetHiddenInbox = true;
   }
 
   sent(events: readonly OutboxEvent[]): void {

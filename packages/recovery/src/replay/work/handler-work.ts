@@ -2,6 +2,7 @@ import {
   readThrown,
   isUndeliverable,
   OwnershipLostError,
+  PermanentError,
   type Position,
   type Strand,
 } from '@strandline/core';
@@ -25,7 +26,8 @@ import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js'
 import { OperatorHolds } from '../holds/operator-holds.js';
 import { obeysHolds } from '../request/options.js';
 import { clearsKeys } from '../request/plan.js';
-import { savedRange } from '../request/range.js';
+import { savedRange, storedMode } from '../request/range.js';
+import { hiddenInboxError } from '../request/refusals.js';
 import type { ReplayStream } from '../reading/replay-stream.js';
 import type { ReplayWork } from '../report/replay.js';
 import { SkippedLive } from '../handover/skipped-live.js';
@@ -74,6 +76,7 @@ export class HandlerWork implements ReplayWork {
         handle: handover?.watch(watched) ?? watched,
         replayRun: run === undefined ? null : { id: run, rebuilds, ...ofRebuild },
         replayNotes: this.#warnings,
+        usesLiveRecords: request.isLive && storedMode(request) === 'replay',
         deadLetters: undefined,
         onFailure: 'halt',
         overflow: 'pause',
@@ -89,6 +92,7 @@ export class HandlerWork implements ReplayWork {
       userHandler: request.userHandler,
       expectsFailure: (event) => this.#skippedLive.has(event) || handover?.isParked(event) === true,
       failWith: (strand, error) => {
+        if (this.#warnings.hasMetHiddenInbox) return hiddenInboxError(request, config, options.tally.events);
         const { event } = strand.head;
         const isSkipped = this.#skippedLive.has(event) && handover?.mustLeave(event) !== true;
         if (isSkipped || (request.allowIncomplete && isUndeliverable(event))) {
@@ -175,12 +179,20 @@ export class HandlerWork implements ReplayWork {
       if (ctx.attempt > 1) tally.retries += 1;
       // A wrapper may pass on only a part of a batch.
       const given = 'key' in input ? null : new Set(input);
-      const result = await succeeded(() => handle(input, ctx), ctx, { input, endsCall: true });
+      this.#failIfRefused();
+      const result = await succeeded(() => handle(input, ctx), ctx, { input, endsCall: true }).finally(
+        this.#failIfRefused,
+      );
       if (result === NOT_CALLED) return NOT_CALLED;
       for (const event of succeededIn(input, ctx)) if (given?.has(event) !== false) tally.add(event);
       return undefined;
     };
   }
+
+  /** The function around an inbox may have swallowed its refusal, or made a transient error of it. */
+  readonly #failIfRefused = (): void => {
+    if (this.#warnings.hasMetHiddenInbox) throw new PermanentError('An inbox has refused the replay.');
+  };
 
   #passOver(strand: Strand, error: unknown): 'skip' {
     this.#options.tally.passedOver += 1;

@@ -3,7 +3,7 @@ import { DryRunWork } from './dry-run-work.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import { HandlerWork } from './handler-work.js';
 import { selectionOf, type Handover } from '../handover/handover.js';
-import { openReplay, type OpenedReplay, type OpenReplayRequest } from '../reading/open-replay.js';
+import { openReplay, sieved, type OpenedReplay, type OpenReplayRequest } from '../reading/open-replay.js';
 import type { ReplayRange } from '../request/range.js';
 import { ReplayStream } from '../reading/replay-stream.js';
 import type { Tally } from '../report/tally.js';
@@ -29,7 +29,8 @@ export const openWork: OpenWork = async (replay) => {
     ...opened,
     start: offset?.watermark ?? range.after,
     work: (tally, handover = null) => {
-      const filter = { ...replay.request.filter, ...selectionOf(replay.config, handover, reader), tally };
+      const selection = sieved(selectionOf(replay.config, handover, reader), replay, reader);
+      const filter = { ...replay.request.filter, ...selection, tally };
       if (offset === null)
         return new DryRunWork(reader, range, filter, tally, new HandlerWarnings(replay, reader, tally));
       const stream = new ReplayStream({ reader, offset, range, filter });

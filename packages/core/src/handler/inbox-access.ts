@@ -1,0 +1,75 @@
+import type { OutboxEvent } from '../events/event.js';
+import { getOwnMark, setOwnMark } from './own-mark.js';
+
+/*
+ * The contract between a replay and the inboxes of its handler. It is not public.
+ *
+ * It concerns _lasting_ records, which outlive the replay's run: those of the live pipeline, and those of an inbox with a `name`.
+ * They expire, so an event without one may still have been applied. A replay therefore asks before it delivers anything.
+ *
+ * All arguments and answers are plain data, because the handler may be in a thread.
+ */
+
+export interface InboxRequest {
+  /** The replay's name. */
+  readonly replay: string;
+  /** The live pipeline's name if the replay calls its handler, and otherwise null. */
+  readonly live: string | null;
+}
+
+/** Whether all, some or none of the events that a handler handles reach an inbox with lasting records. */
+export type InboxCoverage = 'all' | 'some' | 'none';
+
+export type InboxAnswer =
+  /** `ignored`: a route does nothing for the event. `elsewhere`: it reaches no lasting records, as far as can be seen. */
+  | { readonly state: 'recorded' | 'ignored' | 'elsewhere' }
+  | {
+      readonly state: 'missing';
+      /** Events that committed until this time, in Unix milliseconds, may have lost their records. Null if none has. */
+      readonly expiredUntil: number | null;
+      /** The inbox has recorded an event with this id and another content. */
+      readonly knowsId: boolean;
+    };
+
+export interface InboxAccess {
+  coverage(request: InboxRequest): Promise<InboxCoverage>;
+  /**
+   * Answers for each event, in order. Changes nothing.
+   * @param outboxServer as in `CallRecord`
+   */
+  lookUp(
+    request: InboxRequest & { readonly outboxServer: string | null },
+    events: readonly OutboxEvent[],
+  ): Promise<readonly InboxAnswer[]>;
+  /** Keeps the records for this replay until a time, in Unix milliseconds. Null lets them expire again. */
+  suspendExpiry(request: InboxRequest & { readonly until: number | null }): Promise<void>;
+}
+
+/**
+ * Whether an event without a record may have been applied all the same.
+ * @param isOfTable its row was read from the table, so its time is not that of its commit
+ */
+export function mayHaveExpired(event: OutboxEvent, answer: InboxAnswer, isOfTable: boolean): boolean {
+  if (answer.state !== 'missing' || answer.expiredUntil === null) return false;
+  return isOfTable || !(Date.parse(event.transaction.commitTime) > answer.expiredUntil);
+}
+
+/** The same in any copy of Strandline. */
+const INBOX_ACCESS = Symbol.for('strandline.inboxAccess');
+
+const ELSEWHERE: InboxAnswer = { state: 'elsewhere' };
+
+const NO_INBOX: InboxAccess = {
+  coverage: () => Promise.resolve('none'),
+  lookUp: (_, events) => Promise.resolve(events.map(() => ELSEWHERE)),
+  suspendExpiry: () => Promise.resolve(),
+};
+
+export function setInboxAccess(handler: object, access: InboxAccess): void {
+  setOwnMark(handler, INBOX_ACCESS, access);
+}
+
+/** Sees through routes and threads. A user's wrapper or proxy may convert or drop events, and so shows no inbox. */
+export function inboxAccessOf(handler: object | undefined): InboxAccess {
+  return (getOwnMark(handler, INBOX_ACCESS) ?? NO_INBOX) as InboxAccess;
+}

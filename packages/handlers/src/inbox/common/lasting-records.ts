@@ -1,0 +1,126 @@
+import {
+  callRecordOf,
+  inboxAccessOf,
+  mayHaveExpired,
+  SNAPSHOT_PREFIX,
+  type HandlerContext,
+  type InboxAccess,
+  type InboxAnswer,
+  type InboxCoverage,
+  type InboxRequest,
+  type OutboxEvent,
+} from '@strandline/core';
+import { isCalledByUser } from '@strandline/core/mistakes';
+import type { Database } from './database.js';
+import { digestsOf } from './digests.js';
+import { errorKind } from './driver-errors.js';
+import { InboxHiddenError } from './errors.js';
+import { Expiry } from './expiry.js';
+import type { ValidOptions } from './options.js';
+import { statesOf, withOrigins } from './origins.js';
+
+const NEVER_APPLIED: InboxAnswer = { state: 'missing', expiredUntil: null, knowsId: false };
+
+/** What a replay needs to know of the records that outlast it: those of the live pipeline, and those of an inbox with a `name`. */
+export class LastingRecords implements InboxAccess {
+  readonly #database: Database<unknown>;
+  readonly #options: ValidOptions;
+  /** That of the effect, which tells the events that a `routeEffect` ignores. */
+  readonly #effect: InboxAccess;
+  /** The last run for which `refuseHidden` has prepared the table. */
+  #preparedRun: string | undefined;
+
+  constructor(database: Database<unknown>, options: ValidOptions, effect: object | undefined) {
+    this.#database = database;
+    this.#options = options;
+    this.#effect = inboxAccessOf(effect);
+  }
+
+  coverage(request: InboxRequest): Promise<InboxCoverage> {
+    return Promise.resolve(this.#nameFor(request) === null ? 'none' : 'all');
+  }
+
+  async lookUp(
+    request: InboxRequest & { readonly outboxServer: string | null },
+    events: readonly OutboxEvent[],
+  ): Promise<readonly InboxAnswer[]> {
+    const inbox = this.#nameFor(request);
+    const routed = await this.#effect.lookUp(request, events);
+    if (inbox === null) return routed;
+    const answers = await this.#read(inbox, events, request.outboxServer);
+    return answers.map((answer, index) => (routed[index]?.state === 'ignored' ? routed[index] : answer));
+  }
+
+  async suspendExpiry(request: InboxRequest & { readonly until: number | null }): Promise<void> {
+    const inbox = this.#nameFor(request);
+    if (inbox === null) return;
+    if (request.until !== null) await this.#prepare(inbox);
+    await this.#withExpiry(inbox, (expiry) => expiry.suspend(request.replay, request.until));
+  }
+
+  /** Whether the call belongs to a replay that uses these records. */
+  isUsedBy(ctx: HandlerContext): boolean {
+    const run = ctx.replayRun ?? null;
+    if (run === null || run.isRebuild === true) return false;
+    return this.#options.name !== null || callRecordOf(ctx)?.usesLiveRecords === true;
+  }
+
+  /**
+   * Refuses a replay that could not ask this inbox, because the user's function stands between them. Only the replay sees all events of
+   * a key, so for the live handler that is final. Another handler has no order to keep, and may go on while no record has expired.
+   *
+   * @throws `INBOX_HIDDEN`
+   */
+  async refuseHidden(events: readonly OutboxEvent[], ctx: HandlerContext): Promise<void> {
+    const call = callRecordOf(ctx);
+    if (call === undefined || !(await isCalledByUser(ctx))) return;
+    const { name } = this.#options;
+    if (name !== null && call.usesLiveRecords !== true) {
+      if (this.#preparedRun !== ctx.replayRun?.id) await this.#prepare(name);
+      this.#preparedRun = ctx.replayRun?.id;
+      const answers = await this.#read(name, events, call.outboxServer ?? null);
+      const isInDoubt = (event: OutboxEvent, index: number): boolean =>
+        mayHaveExpired(event, answers[index] ?? NEVER_APPLIED, event.position.startsWith(SNAPSHOT_PREFIX));
+      if (!events.some(isInDoubt)) return;
+    }
+    call.replayNotes?.metHiddenInbox();
+    throw new InboxHiddenError();
+  }
+
+  #nameFor({ live }: InboxRequest): string | null {
+    return this.#options.name ?? live;
+  }
+
+  async #prepare(inbox: string): Promise<void> {
+    await (await this.#database.table()).prepare(this.#options.create);
+    await this.#withExpiry(inbox, (expiry) => expiry.addWitness());
+  }
+
+  async #read(inbox: string, events: readonly OutboxEvent[], server: string | null): Promise<InboxAnswer[]> {
+    const { dialect, name } = await this.#database.table();
+    const digests = withOrigins(events, digestsOf(events), server);
+    const ids = digests.map(({ id }) => id);
+    try {
+      const related = await this.#database.within((sql) => dialect.related(sql, name, inbox, ids));
+      const states = statesOf(events, digests, related, this.#options.keep);
+      const expiredUntil = states.every((state) => state === 'recorded')
+        ? null
+        : await this.#withExpiry(inbox, (expiry) => expiry.expiredUntil());
+      return states.map((state) =>
+        state === 'recorded' ? { state } : { state: 'missing', expiredUntil, knowsId: state === 'same id' },
+      );
+    } catch (error) {
+      // The backup may be older than the inbox's first event.
+      if (errorKind(error) === 'table-missing') return events.map(() => NEVER_APPLIED);
+      throw error;
+    }
+  }
+
+  async #withExpiry<T>(inbox: string, work: (expiry: Expiry) => Promise<T>): Promise<T> {
+    const { dialect, name } = await this.#database.table();
+    const { keep } = this.#options;
+    return work(
+      new Expiry(dialect, (text) => this.#database.within((sql) => sql(text)), name, { inbox, keep }),
+    );
+  }
+}

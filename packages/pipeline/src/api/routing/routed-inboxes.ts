@@ -1,0 +1,32 @@
+import { inboxAccessOf, type InboxAccess, type InboxAnswer, type OutboxEvent } from '@strandline/core';
+import type { RouteTable, Target } from './route-table.js';
+
+/** Passes a replay's questions on to the inboxes among the routes, each with the events that it would get. */
+export function routedInboxes(table: RouteTable): InboxAccess {
+  const all = table.targets.map(inboxAccessOf);
+  return {
+    async coverage(request) {
+      const [only = 'none', ...others] = new Set(await Promise.all(all.map((one) => one.coverage(request))));
+      return others.length === 0 ? only : 'some';
+    },
+
+    async lookUp(request, events) {
+      const byTarget = new Map<Target, OutboxEvent[]>(table.targets.map((target) => [target, []]));
+      const answers = new Map<OutboxEvent, InboxAnswer | undefined>();
+      for (const event of events) {
+        const target = table.targetOf(event);
+        if (target === 'ignore') answers.set(event, { state: 'ignored' });
+        else if (target !== 'fail') byTarget.get(target)?.push(event);
+      }
+      for (const [target, own] of byTarget) {
+        const found = own.length === 0 ? [] : await inboxAccessOf(target).lookUp(request, own);
+        for (const [index, event] of own.entries()) answers.set(event, found[index]);
+      }
+      return events.map((event) => answers.get(event) ?? { state: 'elsewhere' });
+    },
+
+    async suspendExpiry(request) {
+      for (const one of all) await one.suspendExpiry(request);
+    },
+  };
+}
