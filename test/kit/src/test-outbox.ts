@@ -17,7 +17,12 @@ export type SourceTuning = Pick<
   PostgresOptions,
   'url' | 'start' | 'nullKey' | 'visibility' | 'standby' | 'connectTimeout' | 'silenceTimeout' | 'reconnect'
 > & {
-  readonly outbox?: { readonly table?: string; readonly key?: string; readonly snapshotOrder?: string[] };
+  readonly outbox?: {
+    readonly table?: string;
+    readonly key?: string;
+    readonly type?: string;
+    readonly snapshotOrder?: string[];
+  };
 };
 
 /** How far a server was told that it may throw its log away. */

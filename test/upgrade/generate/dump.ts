@@ -1,15 +1,17 @@
 import mysql from 'mysql2';
 import type { GoldenDatabase } from '../database.js';
 
+type Dumped = Pick<GoldenDatabase, 'kind' | 'run'>;
+
 /** Statements that recreate tables with their rows, read from the server's catalog. */
-export async function dump(db: GoldenDatabase, tables: readonly string[]): Promise<string[]> {
+export async function dump(db: Dumped, tables: readonly string[]): Promise<string[]> {
   const statements: string[] = [];
   for (const table of tables)
     statements.push(...(await (db.kind === 'postgres' ? dumpPostgres : dumpMysql)(db, table)));
   return statements;
 }
 
-async function dumpMysql(db: GoldenDatabase, table: string): Promise<string[]> {
+async function dumpMysql(db: Dumped, table: string): Promise<string[]> {
   const [created] = await db.run(`show create table ${table}`);
   const rows = await db.run(`select * from ${table}`);
   return [
@@ -24,7 +26,7 @@ async function dumpMysql(db: GoldenDatabase, table: string): Promise<string[]> {
   ];
 }
 
-async function dumpPostgres(db: GoldenDatabase, table: string): Promise<string[]> {
+async function dumpPostgres(db: Dumped, table: string): Promise<string[]> {
   const texts = async (sql: string): Promise<string[]> =>
     (await db.run(sql)).map((row) => String(Object.values(row)[0]));
   const oid = `'${table}'::regclass`;

@@ -1,0 +1,463 @@
+import {
+  databaseKinds,
+  testOutbox,
+  waitUntil,
+  type DatabaseKind,
+  type TestOutbox,
+} from '@strandline/test-kit';
+import {
+  deadLetters,
+  definePipeline,
+  inbox,
+  PermanentError,
+  route,
+  routeEffect,
+  type Handler,
+  type InboxOptions,
+  type Pipeline,
+  type PipelineOptions,
+  type ReplayOptions,
+  type ReplaySummary,
+} from 'strandline';
+import type pg from 'pg';
+import { describe, expect, test } from 'vitest';
+import { dump } from '../../upgrade/generate/dump.js';
+import { gate, InboxDatabase, type TestEffect } from '../shared/inbox-database.js';
+import { Pipelines } from '../shared/pipelines.js';
+
+const TABLES = ['trail', 'strandline_inbox'];
+const ALL = { from: 'earliest' } as const;
+const BACKUP = { from: { bookmark: 'backup' } } as const;
+const REFUSED = { code: 'REPLAY_REFUSED', remedy: expect.stringContaining('strandline rebuild') as string };
+/** The shortest that there is. */
+const KEEP = 1_000;
+
+const append: TestEffect = (tx, { key, id }, { replay }) =>
+  tx.run('INSERT INTO trail (k, id, replayed) VALUES (?, ?, ?)', [key, id, Number(replay)]);
+
+/** A pipeline whose effects are in another database than its outbox and SQL store, so that a restore takes back only those. */
+class Shop implements AsyncDisposable {
+  readonly pipelines: Pipelines;
+  #pipeline: Pipeline | undefined;
+
+  static async create(kind: DatabaseKind): Promise<Shop> {
+    const db = await InboxDatabase.create(kind);
+    await db.run('CREATE TABLE trail (k VARCHAR(64), id VARCHAR(64), replayed INT)');
+    return new Shop(await testOutbox(kind), db);
+  }
+
+  private constructor(
+    readonly outbox: TestOutbox,
+    readonly db: InboxDatabase,
+  ) {
+    this.pipelines = new Pipelines(outbox, 'orders');
+  }
+
+  get pipeline(): Pipeline {
+    return this.#pipeline ?? expect.fail('no pipeline is started');
+  }
+
+  /** Replaces the running pipeline. An event's type is its payload. */
+  async start(options: object): Promise<Pipeline> {
+    await this.#pipeline?.stop();
+    const store = { [this.db.isPostgres ? 'postgres' : 'mysql']: { url: this.outbox.url } };
+    const all = {
+      name: 'orders',
+      source: this.outbox.source({ outbox: { type: 'payload' } }),
+      deadLetters: deadLetters(store),
+      ...this.pipelines.shared,
+      ...options,
+    };
+    this.#pipeline = this.pipelines.keep(definePipeline(all as PipelineOptions));
+    await this.#pipeline.start();
+    return this.#pipeline;
+  }
+
+  /** Each event is a key, or `key:type`. */
+  insert(...events: readonly string[]): Promise<string[]> {
+    const rows = events.map((event) => event.split(':'));
+    return this.outbox.insert(rows.map(([key = '', payload = 'paid']) => ({ key, payload })));
+  }
+
+  /** Resolves when the live pipeline has settled them, and saved that. */
+  async commit(...events: readonly string[]): Promise<string[]> {
+    const ids = await this.insert(...events);
+    for (const [index, id] of ids.entries())
+      await waitUntil(`event ${id} is settled`, async () => {
+        const { state } = await this.pipeline.waitFor({ key: events[index]?.split(':')[0] ?? '', id });
+        return state !== 'timeout';
+      });
+    await waitUntil('all is saved', () => this.pipeline.status().unsaved === 0);
+    return ids;
+  }
+
+  /** Dumps the inbox's database. The result drops its tables, and loads the dump. */
+  async backUp(): Promise<() => Promise<void>> {
+    await this.pipeline.bookmark('backup');
+    const statements = await dump(this.db, TABLES);
+    return async () => {
+      for (const statement of [`DROP TABLE ${TABLES.join()}`, ...statements]) await this.db.run(statement);
+    };
+  }
+
+  async replay(options: ReplayOptions): Promise<ReplaySummary> {
+    return (await this.pipeline.replay(options)).finished;
+  }
+
+  /** The ids of the applied events, each with `r` if it had `ctx.replay`. */
+  async trail(): Promise<string> {
+    const rows = await this.db.run('SELECT id, replayed FROM trail');
+    return rows
+      .map(({ id, replayed }) => String(id) + (replayed === 1 ? 'r' : ''))
+      .toSorted((a, b) => parseInt(a) - parseInt(b))
+      .join(' ');
+  }
+
+  async rows(name: string): Promise<number> {
+    return (await this.db.run('SELECT 1 FROM strandline_inbox WHERE inbox = ?', [name])).length;
+  }
+
+  /** Commits events of another key until the records that exist now have expired. */
+  async expire(name = 'orders'): Promise<void> {
+    const [{ at } = {}] = await this.db.run(
+      `SELECT CAST(MAX(recorded_at) AS ${this.db.isPostgres ? 'TEXT' : 'CHAR'}) AS at FROM strandline_inbox WHERE inbox = ?`,
+      [name],
+    );
+    const left = `SELECT 1 FROM strandline_inbox WHERE inbox = ? AND recorded_at > '2000-01-01' AND recorded_at <= '${String(at)}'`;
+    await waitUntil('the records have expired', async () => {
+      await this.commit('clock');
+      return (await this.db.run(left, [name])).length === 0;
+    });
+  }
+
+  async expectNothingLeft(): Promise<void> {
+    expect((await this.pipeline.offsets.controls.load('orders')).held).toEqual([]);
+    expect(await this.pipeline.offsets.load('orders-replay')).toBeNull();
+    expect(await this.rows('orders:replaying')).toBe(0);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.pipelines[Symbol.asyncDispose]();
+    await this.db[Symbol.asyncDispose]();
+    await this.outbox[Symbol.asyncDispose]();
+  }
+}
+
+function inThread({ db }: Shop, query: Record<string, string> = {}): object {
+  const handle = new URL('../shared/threads/inbox.mjs', import.meta.url);
+  handle.search = new URLSearchParams({ database: db.url, ...query }).toString();
+  return { handle, threads: 2 };
+}
+
+const HANDLERS: Record<string, (shop: Shop) => object> = {
+  'an inbox': ({ db }) => ({ handle: db.handler(append) }),
+  'a named inbox': ({ db }) => ({ handle: db.handler(append, { name: 'trail' }) }),
+  'shared transactions': ({ db }) => ({ handle: db.handler(append, { shareTransactions: true }) }),
+  batchInbox: ({ db }) => ({
+    batch: { across: 'keys' },
+    handle: db.batchHandler(async (tx, events, ctx) => {
+      for (const event of events) await append(tx, event, ctx);
+    }),
+  }),
+  'a loaded route': ({ db }) => ({
+    load: () => ({ handle: route({ paid: db.handler(append) }, { unknown: 'fail' }) }),
+  }),
+  threads: inThread,
+};
+
+describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
+  const handlers = Object.keys(HANDLERS).filter((name) => kind === 'postgres' || name !== 'threads');
+
+  test.each(handlers)('applies only what a restore has lost, through %s', async (name) => {
+    await using shop = await Shop.create(kind);
+    await shop.start(HANDLERS[name]?.(shop) ?? {});
+    await shop.commit('a', 'b', 'a');
+    expect(await shop.replay(ALL)).toMatchObject({
+      events: 0,
+      skipped: 0,
+      complete: true,
+      inbox: { recorded: 3 },
+    });
+    const restore = await shop.backUp();
+    await shop.commit('a', 'c', 'a');
+    await restore();
+
+    const counts = { complete: true, inbox: { recorded: 3, leftToPipeline: 0, refusedKeys: 0 } };
+    const dryRun = await shop.replay({ ...ALL, dryRun: true });
+    expect([dryRun, await shop.trail()]).toMatchObject([{ ...counts, plan: { events: 3 } }, '1 2 3']);
+    expect(await shop.replay({ ...ALL, plan: dryRun.plan })).toMatchObject({ ...counts, events: 3 });
+    expect(await shop.trail()).toBe('1 2 3 4r 5r 6r');
+    expect(await shop.pipeline.previewReplay(BACKUP)).toMatchObject(counts);
+    await shop.expectNothingLeft();
+  });
+
+  test('refuses a key whose missing event precedes a recorded one, wherever that is', async () => {
+    await using shop = await Shop.create(kind);
+    const onReplayStart = ({ key }: { key?: string }): unknown =>
+      shop.db.run('DELETE FROM trail WHERE k = ?', [key]);
+    const pipeline = await shop.start({ handle: shop.db.handler(append), onReplayStart });
+    await shop.commit('a');
+    const restore = await shop.backUp();
+    await shop.commit('a', 'b');
+    await pipeline.bookmark('restore');
+    await restore();
+    await shop.commit('a:shipped');
+
+    const reason = expect.stringMatching(/applied a later one.*strandline rebuild --key a\b/) as string;
+    const refusal = { complete: false, incompleteKeys: [{ key: 'a', reason }], inbox: { refusedKeys: 1 } };
+    const dryRun = await shop.replay({ ...BACKUP, dryRun: true });
+    expect(dryRun).toMatchObject({ ...refusal, plan: { events: 1, leftOut: [{ key: 'a' }] } });
+    for (const options of [
+      { key: 'a' },
+      { keys: ['a', 'b'], allowIncomplete: true },
+      { to: { bookmark: 'restore' } },
+      { type: 'paid' },
+      {},
+    ])
+      expect(await shop.replay({ ...BACKUP, ...options }), JSON.stringify(options)).toMatchObject(refusal);
+    expect(await shop.trail()).toBe('1 3r 4');
+    await shop.expectNothingLeft();
+    await expect(shop.replay(ALL), 'the whole range, with onReplayStart').rejects.toMatchObject(REFUSED);
+
+    await (
+      await pipeline.rebuild({ key: 'a' })
+    ).finished;
+    expect(await shop.replay(BACKUP)).toMatchObject({ complete: true, events: 0 });
+    expect(await shop.trail()).toBe('1r 2r 3r 4r');
+  });
+
+  test('neither applies nor refuses what the inbox rightly lacks, and leaves the live pipeline its events', async () => {
+    await using shop = await Shop.create(kind);
+    let isBroken = true;
+    const apply = shop.db.handler((tx, event, ctx) => {
+      if (isBroken && event.type === 'bad') throw new PermanentError('bad');
+      return append(tx, event, ctx);
+    });
+    const pipeline = await shop.start({
+      handle: route({ ignored: 'ignore' }, { unknown: apply }),
+      filter: ({ type }: { type: string }) => type !== 'filtered',
+    });
+    await shop.commit('a');
+    const restore = await shop.backUp();
+    await shop.commit(
+      'a:filtered',
+      'a:ignored',
+      'skips:bad',
+      'discards:bad',
+      'erased',
+      'parked',
+      'parked:bad',
+    );
+    await pipeline.deadLetters?.skip('skips');
+    await pipeline.deadLetters?.discard('discards');
+    await pipeline.erase({ key: 'erased' });
+    await restore();
+    await waitUntil('only one key is parked', () => pipeline.status().parked === 1);
+    await shop.commit('a', 'skips', 'discards', 'erased');
+    await pipeline.control.pause();
+    await shop.insert('a');
+    isBroken = false;
+
+    expect(await shop.replay(BACKUP)).toMatchObject({
+      complete: true,
+      events: 1,
+      inbox: { recorded: 4, leftToPipeline: 2, refusedKeys: 0 },
+    });
+    await pipeline.control.resume();
+    await pipeline.retryAll();
+    await expect.poll(() => shop.trail(), { timeout: 20_000 }).toBe('1 7r 8 9 10 11 12 13');
+  });
+
+  test.each<InboxOptions>([{}, { name: 'trail' }])(
+    'refuses a range that reaches back further than the records of %o, as the restored table knows',
+    async (options) => {
+      await using shop = await Shop.create(kind);
+      await shop.start({ handle: shop.db.handler(append, { ...options, keep: KEEP }) });
+      await shop.commit('a');
+      await shop.expire(options.name);
+      // The mark decides, and not the option.
+      await shop.start({ handle: shop.db.handler(append, options) });
+      const before = await shop.trail();
+      for (const request of [ALL, { ...ALL, dryRun: true }, { ...ALL, key: 'a', allowIncomplete: true }])
+        await expect(shop.replay(request)).rejects.toMatchObject(REFUSED);
+      expect(await shop.replay({ ...ALL, keys: ['a'] })).toMatchObject({
+        events: 0,
+        incompleteKeys: [{ key: 'a' }],
+      });
+      expect(await shop.trail()).toBe(before);
+      await shop.expectNothingLeft();
+
+      // The binlog has whole seconds, so the next event must be clear of the mark.
+      const second = Math.ceil(Date.now() / 1_000) * 1_000;
+      await waitUntil('the next second', () => Date.now() > second);
+      const restore = await shop.backUp();
+      await shop.start({ handle: shop.db.handler(append, { ...options, keep: KEEP }) });
+      const [lost = ''] = await shop.commit('a');
+      await shop.expire(options.name);
+      await expect(shop.replay({ ...BACKUP, key: 'a' })).rejects.toMatchObject(REFUSED);
+      await restore();
+      expect(await shop.replay({ ...BACKUP, key: 'a' })).toMatchObject({ complete: true, events: 1 });
+      expect(await shop.trail()).toBe(`${before} ${lost}r`);
+    },
+  );
+
+  test('refuses after deletions without a mark, as 0.7.0 makes them, also beside this release', async () => {
+    await using shop = await Shop.create(kind);
+    await shop.start({ handle: shop.db.handler(append, { keep: KEEP }) });
+    await shop.commit('a');
+    expect(await shop.replay(ALL)).toMatchObject({ complete: true });
+    const marks = await dump(shop.db, ['strandline_inbox']);
+    await shop.expire();
+    // That release would have left the earlier mark as it was, and deleted the witness with the records.
+    await shop.db.run("DELETE FROM strandline_inbox WHERE inbox <> 'orders' OR recorded_at < '2000-01-01'");
+    await expect(shop.replay({ ...ALL, dryRun: true })).rejects.toMatchObject(REFUSED);
+    for (const row of marks.filter((statement) => statement.includes('orders:expired')))
+      await shop.db.run(row);
+    await expect(shop.replay(ALL)).rejects.toMatchObject(REFUSED);
+  });
+
+  test('fills a database whose backup is older than the inbox, and than keep, in several steps', async () => {
+    await using shop = await Shop.create(kind);
+    await shop.start({ handle: shop.db.handler(append) });
+    await shop.commit('a', 'b');
+    const committedAt = Date.now();
+    await shop.start({ handle: shop.db.handler(append, { keep: KEEP }) });
+    await shop.db.run('DROP TABLE strandline_inbox');
+    await shop.db.run('DELETE FROM trail');
+    await waitUntil('the events are older than keep', () => Date.now() > committedAt + KEEP);
+    expect(await shop.replay({ ...ALL, dryRun: true })).toMatchObject({ events: 2 });
+    for (const key of ['a', 'b']) expect(await shop.replay({ ...ALL, key })).toMatchObject({ events: 1 });
+    expect(await shop.trail()).toBe('1r 2r');
+  });
+
+  test('suspends the expiry until it has finished', async () => {
+    await using shop = await Shop.create(kind);
+    const [begun, end] = [gate(), gate()];
+    const effect: TestEffect = async (tx, event, ctx) => {
+      if (ctx.replay) begun.open();
+      if (ctx.replay) await end.promise;
+      await append(tx, event, ctx);
+    };
+    await shop.start({ handle: shop.db.handler(effect) });
+    await shop.commit('a');
+    const restore = await shop.backUp();
+    await shop.commit('a');
+    await restore();
+    const pipeline = await shop.start({ handle: shop.db.handler(effect, { keep: KEEP }) });
+    const replay = await pipeline.replay({ ...ALL, key: 'a' });
+    await begun.promise;
+    const [before, since] = [await shop.rows('orders'), Date.now()];
+    let added = 0;
+    while (Date.now() < since + 3 * KEEP) added += (await shop.commit('clock')).length;
+    // An id that can be reused has two records.
+    expect(await shop.rows('orders')).toBe(before + 2 * added);
+    end.open();
+    expect(await replay.finished).toMatchObject({ complete: true, events: 1 });
+    await shop.expire();
+  });
+});
+
+describe('on postgres, a replay', () => {
+  const hiding: Record<string, (shop: Shop) => object> = {
+    'a function': ({ db }) => {
+      const apply = db.handler(append);
+      return { handle: ((event, ctx) => apply(event, ctx)) satisfies Handler };
+    },
+    'a function that swallows errors, around a route to a named inbox': ({ db }) => {
+      const apply = route({}, { unknown: db.handler(append, { name: 'trail' }) });
+      return { handle: ((event, ctx) => apply(event, ctx).catch(() => undefined)) satisfies Handler };
+    },
+    'a proxy': ({ db }) => ({ handle: new Proxy(db.handler(append), {}) }),
+    'one route, although another shows it': ({ db }) => {
+      const apply = db.handler(append);
+      return {
+        handle: route({ placed: apply, paid: (event, ctx) => apply(event, ctx) }, { unknown: 'fail' }),
+      };
+    },
+    'a function in a thread': (shop) => inThread(shop, { hidden: '' }),
+  };
+
+  test.each(Object.keys(hiding))(
+    'is refused by an inbox inside %s, and holds no key afterwards',
+    async (name) => {
+      await using shop = await Shop.create('postgres');
+      await shop.start(hiding[name]?.(shop) ?? {});
+      await shop.commit('a', 'b');
+      for (const options of [{}, { keys: ['a', 'b'] }]) {
+        await expect(shop.replay({ ...ALL, ...options })).rejects.toMatchObject(REFUSED);
+        await shop.expectNothingLeft();
+      }
+      await shop.commit('a');
+      expect(await shop.trail()).toBe('1 2 3');
+    },
+  );
+
+  test('to another handler keeps its own records, which for a named inbox last', async () => {
+    await using shop = await Shop.create('postgres');
+    const live = shop.db.handler(append, { name: 'trail', keep: KEEP });
+    const named = shop.db.handler(append, { name: 'copy' });
+    const hidden: Handler = (event, ctx) => named(event, ctx);
+    const hiddenLive: Handler = (event, ctx) => live(event, ctx);
+    await shop.start({ handle: live, handlers: { own: shop.db.handler(append), named, hidden, hiddenLive } });
+    await shop.commit('a');
+    for (const handler of ['own', 'own', 'hidden', 'hidden', 'hiddenLive'])
+      await shop.replay({ ...ALL, handler });
+    expect(await shop.replay({ ...ALL, handler: 'named' })).toMatchObject({
+      events: 0,
+      inbox: { recorded: 1 },
+    });
+    expect((await shop.trail()).split(' ').toSorted()).toEqual(['1', '1r', '1r', '1r']);
+    await shop.expire('trail');
+    await expect(shop.replay({ ...ALL, handler: 'hiddenLive' })).rejects.toMatchObject(REFUSED);
+  });
+
+  test('delivers the other routes as ever, and overlooks what routeEffect ignores', async () => {
+    await using shop = await Shop.create('postgres');
+    const effect = routeEffect<unknown, pg.PoolClient>(
+      { viewed: 'ignore' },
+      { unknown: (tx, event, ctx) => append(shop.db.wrap(tx), event, ctx) },
+    );
+    const { record, handled } = shop.pipelines;
+    const handle = route({ mailed: record }, { unknown: inbox(shop.db.open(3).pool as pg.Pool, effect) });
+    await shop.start({ handle });
+    await shop.commit('a');
+    const restore = await shop.backUp();
+    await shop.commit('a:viewed', 'a:mailed');
+    await restore();
+    await shop.commit('a');
+    expect(await shop.replay(BACKUP)).toMatchObject({
+      complete: true,
+      events: 1,
+      skipped: 1,
+      inbox: { recorded: 1 },
+    });
+    expect(handled.map(({ id }) => id)).toEqual(['3', '3']);
+    await shop.start({ handle, onReplayStart: () => undefined });
+    await expect(shop.replay(BACKUP)).rejects.toMatchObject({ code: 'REPLAY_INCOMPLETE' });
+  });
+
+  test('that resumes still refuses the keys that it has passed', async () => {
+    await using shop = await Shop.create('postgres');
+    let isBroken = true;
+    const effect: TestEffect = (tx, event, ctx) => {
+      if (ctx.replay && isBroken && event.key === 'b') throw new PermanentError('broken');
+      return append(tx, event, ctx);
+    };
+    await shop.start({ handle: shop.db.handler(effect) });
+    await shop.commit('c');
+    const restore = await shop.backUp();
+    await shop.commit('a');
+    await restore();
+    await shop.commit('a');
+    await shop.pipeline.bookmarks.delete('backup');
+    const restoreAgain = await shop.backUp();
+    await shop.commit('c', 'b', 'a');
+    await restoreAgain();
+    await expect(shop.replay(ALL)).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+    expect(await shop.rows('orders:replaying')).toBe(1);
+    isBroken = false;
+    expect(await shop.replay(ALL)).toMatchObject({ complete: false, incompleteKeys: [{ key: 'a' }] });
+    expect(await shop.trail()).toBe('1 3 4r 5r');
+    await shop.expectNothingLeft();
+  });
+});
