@@ -32,6 +32,7 @@ export type {
   DeadLetterState,
   MigrationReport,
   NewDeadLetter,
+  ResolveCheck,
   ParkedKey,
   ParkedKeyState,
 } from './ports/sql-store/dead-letters.js';

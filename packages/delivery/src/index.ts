@@ -24,12 +24,17 @@ export type { CommandOptions } from './commands/control-limits.js';
 export type { ControlClient } from './commands/controls.js';
 export {
   DeadLetterOperations,
-  type DeadLetterQuery,
   type DeadLetterClient,
   type DeadLetterPageOptions,
 } from './commands/dead-letters.js';
 export type { ErrorGroup, ErrorGroups } from './commands/error-groups.js';
 export type { PayloadView } from './commands/keys.js';
+export type {
+  DeadLetterPlan,
+  DeadLetterQuery,
+  DeadLetterReport,
+  DeadLetterRequest,
+} from './commands/plans/plan.js';
 export type { RetriedKeys } from './commands/retry-all.js';
 export type { BatchOptions } from './config/batch.js';
 export type { BreakerOptions } from './config/breaker.js';
@@ -105,7 +110,7 @@ export type {
 } from './runners/recovery.js';
 export { AlreadySettled } from './session/already-settled.js';
 export { Background, type BackgroundWork } from './session/background.js';
-export type { Intervention } from './session/interventions.js';
+export type { Intervention, SkipPlan } from './session/interventions.js';
 export { Session } from './session/session.js';
 export { loadAnyOffset } from './state/any-offset.js';
 export { changeControls, editControls } from './state/change-controls.js';

@@ -6,6 +6,7 @@ import { errorGroups, type ErrorGroups } from './commands/error-groups.js';
 import { identityCheck } from './commands/identity.js';
 import { KeyOperations, type PayloadView } from './commands/keys.js';
 import { resolveKey } from './commands/resolve-key.js';
+import { StopRequests } from './commands/plans/stop-delivery.js';
 import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
 import type { PipelineConfig } from './config/config.js';
 import { IdentityGuard } from './identity/guard.js';
@@ -66,6 +67,7 @@ export class LivePipeline {
   readonly #offsetsWatch: OffsetsWatch;
   readonly #keys: KeyOperations;
   readonly #retryAll: RetryAll;
+  readonly #stopRequests: StopRequests;
   readonly #reporter: InstanceReporter;
   readonly #logins: LoginWatch;
   readonly #handled = new HandledEvents();
@@ -104,6 +106,7 @@ export class LivePipeline {
     );
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#retryAll = new RetryAll(context, this.deadLetters);
+    this.#stopRequests = new StopRequests(context);
     this.#logins = new LoginWatch(config, log);
     this.#reporter = new InstanceReporter({
       register: offsets.instances,
@@ -113,6 +116,7 @@ export class LivePipeline {
       tick: () => {
         this.#monitor.sample(this.status(), performance.now());
         this.#logins.sample();
+        this.#stopRequests.serve();
         void this.#offsetsWatch.sample(runner.sessions().length > 0);
       },
     });

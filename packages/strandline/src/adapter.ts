@@ -104,6 +104,7 @@ export {
   type CrashRecord,
   type DeadLetter,
   type DeadLetterStoreClient,
+  type ResolveCheck,
   type DeadLetterStore,
   type DiscardedEvent,
   type EntryPlace,

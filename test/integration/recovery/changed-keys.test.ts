@@ -186,7 +186,7 @@ describe.each(sourceKinds)('on %s, keysChangedSince with', (kind) => {
     app.fail();
     await next.control.release('held');
     await next.deadLetters?.retry({ key: 'parked' });
-    await next.deadLetters?.retry({ key: 'skipped' });
+    await next.deadLetters?.retry({ key: 'skipped', state: 'skipped' });
     await app.untilHandled(2, 3, 5);
     await next.bookmarks.create('copy', { bookmark: 'deploy' });
     for (const bookmark of ['deploy', 'copy'])

@@ -16,6 +16,7 @@ import {
   type NewDeadLetter,
   type OutboxEvent,
   type ParkedKey,
+  type ResolveCheck,
   type StoredCheckpoint,
 } from '@strandline/core';
 
@@ -236,6 +237,16 @@ export class DeadLetterRows {
     for (const key of released) entry.keys.set(key, AT_ONCE);
     if (action === 'discard') for (const letter of chosen) letter.state = 'discarded';
     return { letters: chosen.length, released };
+  }
+
+  presentStateOf(pipeline: string, ids: readonly string[]): Parameters<ResolveCheck>[0] {
+    const wanted = new Set(ids);
+    const found = this.matching(pipeline, {}).filter((one) => isHeld(one) && wanted.has(String(one.id)));
+    const keys = new Set(found.filter(({ state }) => state === 'waiting').map(({ event }) => event.key));
+    return {
+      letters: found.map(({ id, state }) => ({ id: String(id), state })),
+      released: [...keys].filter((key) => this.isDue(this.pipelines.get(pipeline)?.keys.get(key) ?? null)),
+    };
   }
 
   erase(pipeline: string, ids: readonly string[]): 'erased' | 'released' {

@@ -189,13 +189,18 @@ export class MemoryDeadLetters {
           }),
         ),
       retry: (pipeline, filter) => done(() => this.#table.retry(pipeline, filter)),
-      resolve: (pipeline, ids, action) => done(() => this.#table.resolve(pipeline, ids, action)),
+      resolve: (pipeline, ids, action, check) =>
+        done(() => {
+          const holds = check?.(this.#table.presentStateOf(pipeline, ids)) !== false;
+          return this.#table.resolve(pipeline, holds ? ids : [], action);
+        }),
       erase: (pipeline, ids) => done(() => this.#table.erase(pipeline, ids)),
-      skipHead: (pipeline, key, letter) =>
+      skipHead: (pipeline, key, letter, check) =>
         done(() => {
           const entry = this.#table.pipelines.get(pipeline);
           const [head] = entry === undefined ? [] : waitingOf(entry, key);
           if (head === undefined || (letter !== undefined && toLetter(head).id !== letter)) return null;
+          if (check?.(this.#table.presentStateOf(pipeline, [String(head.id)])) === false) return null;
           head.state = 'skipped';
           entry?.keys.set(key, AT_ONCE);
           return toLetter(head);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { DeadLetter, DeadLetterFilter } from '@strandline/core';
+import type { DeadLetter, DeadLetterFilter, ResolveCheck } from '@strandline/core';
 import { assertFields } from '../assertions.js';
 import { closing } from '../case.js';
 import {
@@ -206,6 +206,29 @@ export function clientCases(each: Each): void {
       assertFields(await client.counts(PIPELINE), { keys: 2, waiting: 2, skipped: 0 });
     },
   );
+
+  each('resolve, and skipHead too, change nothing if a check that they call refuses', async (claimed) => {
+    const { client } = claimed;
+    await fill(claimed);
+    await client.retry(PIPELINE, { key: 'b' });
+    const list = (): Promise<readonly DeadLetter[]> => client.list(PIPELINE, {}, { after: null, limit: 10 });
+    const all = await list();
+    const seen: Parameters<ResolveCheck>[0][] = [];
+    const refuse: ResolveCheck = (found) => seen.push(found) < 0;
+    const ids = all.map(({ id }) => id);
+    const resolved = await client.resolve?.(PIPELINE, ids, 'discard', refuse);
+    // A store need not call it.
+    if (seen.length === 0) return;
+    assert.deepEqual(resolved, { letters: 0, released: [] });
+    assert.deepEqual(seen[0]?.released, ['b']);
+    assert.deepEqual(
+      seen[0].letters.map(({ id, state }) => `${id} ${state}`).sort(),
+      all.map(({ id, state }) => `${id} ${state}`).sort(),
+    );
+    assert.equal(await client.skipHead(PIPELINE, 'a', undefined, refuse), null);
+    assertFields(seen[1], { released: [] });
+    assert.deepEqual(await list(), all);
+  });
 
   each(
     'erase, if present, deletes the given dead letters at once, unless their key is being retried',

@@ -1,5 +1,5 @@
 import { advise, StrandlineError, type Controls, type HeldKey, type Order } from '@strandline/core';
-import type { Intervention, InterventionOptions } from '../session/interventions.js';
+import type { Intervention, InterventionOptions, SkipPlan } from '../session/interventions.js';
 import { editControls, type Edit } from '../state/change-controls.js';
 import { withHalfRebuilt } from '../state/half-rebuilt.js';
 import {
@@ -9,10 +9,11 @@ import {
   replayHolds,
   type ReplayHold,
 } from '../state/replay-holds.js';
-import { problemOf } from '../support/errors.js';
+import { PipelineError, problemOf } from '../support/errors.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, commandOf, withHeld, withoutHeld, type CommandOptions } from './control-limits.js';
+import { planChanged, refusal } from './plans/plan.js';
 
 /** The result of an operator command. */
 export interface CommandResult {
@@ -23,6 +24,16 @@ export interface CommandResult {
    * a second.
    */
   readonly here: boolean;
+}
+
+interface Expected {
+  /** The `at` of the pause or hold that is meant. If there is another one by now, the call throws `PLAN_CHANGED`. */
+  readonly since?: string | undefined;
+}
+
+interface SkipOptions extends InterventionOptions {
+  /** From `planSkip`. If its event is no longer the key's first live one, the call throws `PLAN_CHANGED`. */
+  readonly plan?: SkipPlan;
 }
 
 /**
@@ -40,7 +51,7 @@ export interface ControlClient {
   /** Stops starting handlers, for live events and dead letters. The log is read until the window is full. */
   pause(options?: CommandOptions): Promise<CommandResult & { readonly paused: Order }>;
   /** Ends the pause. `was` is the pause that ended, or null. */
-  resume(): Promise<CommandResult & { readonly was: Order | null }>;
+  resume(options?: Expected): Promise<CommandResult & { readonly was: Order | null }>;
   /**
    * Makes the key's events and dead letters wait, in order, until it is released; other keys continue. The
    * key need not have events yet. Its pending events occupy the window and hold back the offset; park the key
@@ -52,7 +63,7 @@ export interface ControlClient {
    * longer keeps rows from being pruned. The keys of a rebuild are then reported as half rebuilt, until they are rebuilt.
    * `was` is the hold that ended, or null.
    */
-  release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }>;
+  release(key: string, options?: Expected): Promise<CommandResult & { readonly was: HeldKey | null }>;
   /**
    * Retries the first event of a key immediately. A halted key gets all its attempts again. Throws
    * `PIPELINE_KEY_UNKNOWN`, `PIPELINE_KEY_STATE` if there is nothing to retry, and `PIPELINE_NOT_OWNER`.
@@ -68,7 +79,9 @@ export interface ControlClient {
    * Moves only the key's first event to the dead-letter table, and the key continues. Throws the errors of
    * `park`.
    */
-  skip(key: string, options?: InterventionOptions): Promise<Intervention>;
+  skip(key: string, options?: SkipOptions): Promise<Intervention>;
+  /** Names the event that `skip` would give up, and changes nothing. */
+  planSkip(key: string, options?: Pick<InterventionOptions, 'position'>): Promise<SkipPlan>;
 }
 
 /** As `Recovery.release`. */
@@ -118,10 +131,11 @@ export class ControlOperations implements ControlClient {
     }
   }
 
-  async resume(): Promise<CommandResult & { readonly was: Order | null }> {
+  async resume({ since }: Expected = {}): Promise<CommandResult & { readonly was: Order | null }> {
     await this.#context.identity.check();
     let was: Order | null = null;
     const { changed, here } = await this.#change(({ paused, held }) => {
+      checkSame(paused, since, 'pause');
       was = paused;
       return paused === null ? null : { paused: null, held };
     });
@@ -140,11 +154,15 @@ export class ControlOperations implements ControlClient {
     return { held, changed, here };
   }
 
-  async release(key: string): Promise<CommandResult & { readonly was: HeldKey | null }> {
+  async release(
+    key: string,
+    { since }: Expected = {},
+  ): Promise<CommandResult & { readonly was: HeldKey | null }> {
     await this.#context.identity.check();
     let was: HeldKey | null = null;
     const edit: Edit = (read) => {
       was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
+      checkSame(was, since, 'hold');
       if (was !== null) return withoutHeld(read, was.key);
       const ofReplay = holdsNamed(key, read);
       const entries = new Set(ofReplay.map(({ entry }) => entry));
@@ -181,8 +199,24 @@ export class ControlOperations implements ControlClient {
     return (await requireSession(this.#context, key)).interventions.giveUp(key, 'park', options);
   }
 
-  async skip(key: string, options: InterventionOptions = {}): Promise<Intervention> {
-    return (await requireSession(this.#context, key)).interventions.giveUp(key, 'skip', options);
+  async skip(key: string, { plan, ...options }: SkipOptions = {}): Promise<Intervention> {
+    const { interventions } = await requireSession(this.#context, key);
+    if (plan === undefined) return interventions.giveUp(key, 'skip', options);
+    const { position } = plan;
+    if (
+      typeof position !== 'string' ||
+      !isSameKey(plan.key, key) ||
+      (options.position ?? position) !== position
+    )
+      throw refusal('The plan is for another key or event.', 'Pass the plan as it was returned.');
+    return interventions.giveUp(key, 'skip', { ...options, position }).catch((error: unknown) => {
+      const hasMoved = error instanceof PipelineError && /^PIPELINE_KEY_(UNKNOWN|STATE)$/.test(error.code);
+      throw hasMoved ? planChanged('skip') : error;
+    });
+  }
+
+  async planSkip(key: string, { position }: Pick<InterventionOptions, 'position'> = {}): Promise<SkipPlan> {
+    return (await requireSession(this.#context, key)).interventions.planSkip(key, position);
   }
 
   async #change(edit: Edit): Promise<CommandResult> {
@@ -204,5 +238,14 @@ export class ControlOperations implements ControlClient {
 function holdsNamed(name: string, controls: Controls): ReplayHold[] {
   return replayHolds(controls).filter(
     ({ entry, replay }) => isSameKey(entry.key, name) || entryKey(replay, undefined) === name,
+  );
+}
+
+function checkSame(found: Order | null, since: string | undefined, what: 'pause' | 'hold'): void {
+  if (found === null || (since ?? found.at) === found.at) return;
+  throw new PipelineError(
+    'PLAN_CHANGED',
+    `That ${what} has ended already, and the present one is from ${found.at}. Nothing was changed.`,
+    `Read who made the present ${what}, and why, before you end it.`,
   );
 }

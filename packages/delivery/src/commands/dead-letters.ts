@@ -11,7 +11,6 @@ import {
   type DeadLetterOutcome,
   type DeadLetterOverview,
   type DeadLetterStoreClient,
-  type Duration,
   type Finding,
   type MigrationReport,
   type OutboxEvent,
@@ -25,15 +24,19 @@ import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
 import { pages } from '../support/pages.js';
 import type { OperationsContext } from './context.js';
-import { GroupLetters } from './group-letters.js';
+import { checkGroupName, GroupLetters } from './group-letters.js';
 import { listedKeys, listedOutcomes, overviewOf } from './listed-overview.js';
-
-/** A `DeadLetterFilter` whose `olderThan` may have a unit. */
-export interface DeadLetterQuery extends Omit<DeadLetterFilter, 'olderThan'> {
-  readonly olderThan?: Duration;
-  /** The name that `groups.by` gives the event. No index has it, so all dead letters that match otherwise are read. */
-  readonly group?: string;
-}
+import {
+  checkedRequest,
+  checkPlan,
+  planChanged,
+  type DeadLetterPlan,
+  type DeadLetterQuery,
+  type DeadLetterReport,
+  type DeadLetterRequest,
+} from './plans/plan.js';
+import { PlannedActions } from './plans/planned-actions.js';
+import { resolveKey } from './resolve-key.js';
 
 const PAGE = 100;
 /** Dead letters read at a time during a merge. */
@@ -67,10 +70,18 @@ export interface DeadLetterClient {
    * an operator first.
    */
   waitingKeys(keys?: readonly string[]): Promise<readonly WaitingKey[]>;
+  /** Says which keys and how many events an action would change, and changes nothing. Throws `PIPELINE_CONTROL`. */
+  plan(request: DeadLetterRequest): Promise<DeadLetterPlan>;
   /**
-   * Releases the keys of the matching dead letters, or all keys without a filter, and returns the keys.
-   * Skipped dead letters wait again, after the other dead letters of their key. With `group`, a key is released only if its
-   * first waiting dead letter matches.
+   * Carries out exactly this plan, and touches no event that was stored later. It throws `PLAN_CHANGED`, and changes nothing, if
+   * some of the plan's events were retried, delivered, skipped or discarded meanwhile. Given a request, it plans and acts in one
+   * call, as `retry`, `skip` and `discard` do.
+   */
+  carryOut(plan: DeadLetterPlan | DeadLetterRequest): Promise<DeadLetterReport>;
+  /**
+   * Releases the keys of the matching waiting dead letters, or all keys without a filter, and returns the keys. With `group`, a
+   * key is released only if its first waiting dead letter matches. Only `state: 'skipped'` delivers skipped events. They come
+   * out of order, after the other dead letters of their key.
    */
   retry(filter?: DeadLetterQuery): Promise<readonly string[]>;
   /**
@@ -173,23 +184,37 @@ export class DeadLetterOperations implements DeadLetterClient {
     return client.outcomes?.(name, events) ?? listedOutcomes(client, name, events);
   }
 
-  async retry(filter: DeadLetterQuery = {}): Promise<readonly string[]> {
-    const { group } = filter;
-    const released = await this.#change(async (client, name) =>
-      group === undefined
-        ? client.retry(name, filterOf(filter))
-        : (await new GroupLetters(client, name, this.#groups, group).resolve(filterOf(filter), 'retry'))
-            .released,
+  async plan(request: DeadLetterRequest): Promise<DeadLetterPlan> {
+    return new PlannedActions(this.#context, this.#open(), this.#groups).plan(checkedRequest(request));
+  }
+
+  async carryOut(given: DeadLetterPlan | DeadLetterRequest): Promise<DeadLetterReport> {
+    const shown = 'request' in given ? given : null;
+    const request = checkedRequest('request' in given ? given.request : given);
+    if (shown !== null) checkPlan(shown);
+    return this.#change(async () =>
+      new PlannedActions(this.#context, this.#open(), this.#groups).carryOut(
+        shown === null ? request : await this.#withFullKeys(request),
+        shown,
+      ),
     );
-    return released.flat();
+  }
+
+  async retry(filter: DeadLetterQuery = {}): Promise<readonly string[]> {
+    const { group, state = 'waiting' } = filter;
+    if (group !== undefined || state !== 'waiting')
+      return (await this.carryOut({ ...filter, action: 'retry' })).released;
+    // This gives nothing up and keeps the order, so the dead letters need not be read for a plan.
+    const waiting = { ...filterOf(filter), state };
+    return (await this.#change(() => this.#each((client, name) => client.retry(name, waiting)))).flat();
   }
 
   async skip(key: string, letter?: string): Promise<DeadLetter | null> {
-    return (await this.#change((client, name) => client.skipHead(name, key, letter))).find(Boolean) ?? null;
+    return (await this.carryOut({ action: 'skip', key, ...(letter !== undefined && { letter }) })).skipped;
   }
 
   async discard(key: string): Promise<number> {
-    return sum(await this.#change((client, name) => client.discard(name, key)));
+    return (await this.carryOut({ action: 'discard', key })).events;
   }
 
   async *export(filter: DeadLetterQuery = {}): AsyncGenerator<DeadLetter> {
@@ -217,18 +242,30 @@ export class DeadLetterOperations implements DeadLetterClient {
   }
 
   async #discardGroup(group: string, key?: string): Promise<number> {
-    const filter = key === undefined ? {} : { key };
-    const results = await this.#change((client, name) =>
-      new GroupLetters(client, name, this.#groups, group).resolve(filter, 'discard'),
-    );
-    return sum(results.map(({ letters }) => letters));
+    checkGroupName(group);
+    return (await this.carryOut({ action: 'discard', group, ...(key !== undefined && { key }) })).events;
   }
 
-  async #change<T>(change: (client: DeadLetterStoreClient, name: string) => Promise<T>): Promise<T[]> {
+  /** A plan that has passed through the API has its long keys abbreviated. */
+  async #withFullKeys(request: DeadLetterRequest): Promise<DeadLetterRequest> {
+    const full = (text: string): Promise<string> =>
+      resolveKey(this.#context, this, text).catch((error: unknown) => {
+        const isGone = error instanceof PipelineError && error.code === 'PIPELINE_KEY_UNKNOWN';
+        throw isGone ? planChanged(request.action) : error;
+      });
+    const { key, keys } = request;
+    return {
+      ...request,
+      ...(key !== undefined && { key: await full(key) }),
+      ...(keys !== undefined && { keys: await Promise.all(keys.map(full)) }),
+    };
+  }
+
+  async #change<T>(change: () => Promise<T>): Promise<T> {
     if (!this.#closed) await this.#context.identity.check();
-    const results = await this.#each(change);
+    const result = await change();
     for (const { interventions } of this.#context.runner.sessions()) interventions.tableChanged();
-    return results;
+    return result;
   }
 
   /** Sequential, because the client has one connection. */

@@ -1,8 +1,8 @@
 import type { DeadLetter, DeadLetterFilter, DeadLetterStoreClient } from '@strandline/core';
 import type { GroupsConfig } from '../config/groups.js';
-import { PipelineError } from '../support/errors.js';
 import { pages } from '../support/pages.js';
 import { isSameKey } from '../support/short-key.js';
+import { refusal } from './plans/plan.js';
 
 /** Dead letters that are read at a time. Few of them may belong to the group. */
 const SCAN = 1_000;
@@ -29,11 +29,7 @@ export class GroupLetters {
         `The pipeline ${pipeline} has no groups.`,
         'Select the dead letters by key, or add groups to its config.',
       );
-    if (typeof group !== 'string')
-      throw refusal(
-        'The name of the group is missing, or is not a string.',
-        "Pass it as in { group: '42' }.",
-      );
+    checkGroupName(group);
     this.#client = client;
     this.#pipeline = pipeline;
     this.#group = group;
@@ -41,34 +37,11 @@ export class GroupLetters {
   }
 
   async list(filter: DeadLetterFilter, after: string | null, limit: number): Promise<readonly DeadLetter[]> {
-    for await (const page of this.#scan(filter, after)) if (page.length > 0) return page.slice(0, limit);
+    for await (const page of this.scan(filter, after)) if (page.length > 0) return page.slice(0, limit);
     return [];
   }
 
-  /**
-   * One change for all of them. Page by page, a key would be released while its later dead letters were not discarded yet.
-   */
-  async resolve(
-    filter: DeadLetterFilter,
-    action: 'retry' | 'discard',
-  ): ReturnType<NonNullable<DeadLetterStoreClient['resolve']>> {
-    if (this.#client.resolve === undefined)
-      throw refusal(
-        'This dead-letter store cannot change single dead letters.',
-        'Select them by key, or implement resolve in its client.',
-      );
-    // It is also what an unset shell variable gives.
-    if (action === 'discard' && this.#group === '')
-      throw refusal(
-        'The events without a group may belong to any tenant, so they cannot be discarded as a group.',
-        'Name a group, or discard them by key.',
-      );
-    const ids: string[] = [];
-    for await (const page of this.#scan(filter, null)) ids.push(...page.map(({ id }) => id));
-    return this.#client.resolve(this.#pipeline, ids, action);
-  }
-
-  async *#scan(filter: DeadLetterFilter, first: string | null): AsyncGenerator<readonly DeadLetter[]> {
+  async *scan(filter: DeadLetterFilter, first: string | null): AsyncGenerator<readonly DeadLetter[]> {
     for await (const page of pages(
       (after) => this.#client.list(this.#pipeline, filter, { after, limit: SCAN }),
       first,
@@ -77,6 +50,8 @@ export class GroupLetters {
   }
 }
 
-function refusal(problem: string, remedy: string): PipelineError {
-  return new PipelineError('PIPELINE_CONTROL', problem, remedy);
+/** Throws `PIPELINE_CONTROL`. */
+export function checkGroupName(group: unknown): void {
+  if (typeof group !== 'string')
+    throw refusal('The name of the group is missing, or is not a string.', "Pass it as in { group: '42' }.");
 }

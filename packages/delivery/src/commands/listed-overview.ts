@@ -65,12 +65,21 @@ export async function listedKeys(
     for (const letter of await listing(client, pipeline, { ...filter, state: 'waiting' })(null))
       if (letter.place < (first.get(letter.event.key)?.place ?? Infinity))
         first.set(letter.event.key, letter);
-  return [...first].slice(0, keys?.length ?? LISTED_KEYS).map(([key, { reason, failure, parkedAt }]) => ({
-    key,
-    reason,
-    error: failure && { ...failure.error, message: joinCauses(failure.error) },
-    releaseAt: reason === 'overflow' ? parkedAt : null,
-  }));
+  return [...first]
+    .slice(0, keys?.length ?? LISTED_KEYS)
+    .map(([key, { id, event, reason, failure, parkedAt }]) => ({
+      first: {
+        letter: id,
+        id: event.id,
+        type: event.type,
+        position: event.position,
+        committedAt: event.transaction.commitTime,
+      },
+      key,
+      reason,
+      error: failure && { ...failure.error, message: joinCauses(failure.error) },
+      releaseAt: reason === 'overflow' ? parkedAt : null,
+    }));
 }
 
 function listing(

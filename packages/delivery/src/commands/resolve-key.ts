@@ -1,13 +1,16 @@
-import { advise, strandline } from '@strandline/core';
+import { advise, strandline, type DeadLetterOverview } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 import { abbreviatedPrefix, isSameKey, printablePrefix } from '../support/short-key.js';
 import type { OperationsContext } from './context.js';
-import type { DeadLetterOperations } from './dead-letters.js';
+
+interface StoredKeys {
+  query<T>(run: (overview: DeadLetterOverview, name: string) => Promise<T>): Promise<T[]>;
+}
 
 /** The key that `text` abbreviates; any other text as it is. Throws `PIPELINE_KEY_UNKNOWN`. */
 export async function resolveKey(
   context: OperationsContext,
-  deadLetters: DeadLetterOperations | null,
+  deadLetters: StoredKeys | null,
   text: string,
 ): Promise<string> {
   const prefix = printablePrefix(text);

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { hostname } from 'node:os';
-import { StrandlineError, type InstanceReport } from '@strandline/core';
+import { StrandlineError, type InstanceReport, type WaitingKey } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
+import { splitHolds } from '../state/replay-holds.js';
 import { isThrottled } from '../status/group-status.js';
 import { readInstanceDetails, type InstanceDetails } from '../status/instance-details.js';
 import { errorFields } from '../support/error-fields.js';
@@ -9,6 +9,7 @@ import { yieldToEventLoop } from '../support/promises.js';
 import { sum } from '../support/sums.js';
 import type { OperatedSession, OperationsContext } from './context.js';
 import type { DeadLetterClient } from './dead-letters.js';
+import { publish } from './messages.js';
 
 /** Milliseconds for which other processes are awaited, and between checks for their replies. */
 const TIMEOUT = 8_000;
@@ -54,8 +55,8 @@ export class RetryAll {
     if (this.#deadLetters === null) await this.#context.identity.check();
     const here = await this.#retryHere();
     // Keys that overflow, or were released before, have waiting dead letters too.
-    const parked = (await this.#deadLetters?.parkedKeys()) ?? 0;
-    const released = (await this.#deadLetters?.retry({ state: 'waiting' })) ?? [];
+    const parked = await this.#parkedAndNotHeld();
+    const released = (await this.#deadLetters?.retry()) ?? [];
     const { live, complete } = await this.#askOthers();
     return { parked: Math.min(parked, released.length), live: here + live, complete };
   }
@@ -71,6 +72,19 @@ export class RetryAll {
       .finally(() => {
         this.#serving = false;
       });
+  }
+
+  /** A held key is released from the table too, but nothing is retried before its hold ends. */
+  async #parkedAndNotHeld(): Promise<number> {
+    const { name, offsets } = this.#context;
+    if (this.#deadLetters === null) return 0;
+    const parked = await this.#deadLetters.parkedKeys();
+    if (parked === 0) return 0;
+    const { operators } = splitHolds((await offsets.controls.load(name)).held);
+    const held = await this.#deadLetters.waitingKeys(operators.map(({ key }) => key));
+    const isParked = ({ releaseAt }: WaitingKey): boolean =>
+      releaseAt === null || Date.parse(releaseAt) > Date.now();
+    return Math.max(0, parked - held.filter(isParked).length);
   }
 
   async #serve(): Promise<void> {
@@ -119,18 +133,7 @@ export class RetryAll {
   }
 
   #publish(id: string, state: string, keys: number): Promise<void> {
-    const { name, offsets } = this.#context;
-    const now = new Date().toISOString();
-    const report = {
-      id,
-      host: hostname(),
-      pid: process.pid,
-      state,
-      epoch: null,
-      startedAt: now,
-      reportedAt: now,
-    };
-    return offsets.instances.report(name, { ...report, details: { keys } }, TIMEOUT);
+    return publish(this.#context, id, state, { keys }, TIMEOUT);
   }
 }
 

@@ -146,8 +146,8 @@ export class DeadLetterQueue {
     }
   > {
     const { holds, groups } = this.#context.executor;
-    for (const state of ['released', 'queued'] as const)
-      for (const { key, attempts, reportedState, head } of this.#keys.in(state)) {
+    for (const state of ['released', 'queued', 'delivering'] as const)
+      for (const { key, attempts, reportedState, head, letters } of this.#keys.in(state)) {
         const failures = attempts?.calls.failures ?? null;
         if (attempts === null || failures === null || reportedState === 'parked') continue;
         const { calls, dueAt } = attempts;
@@ -157,7 +157,7 @@ export class DeadLetterQueue {
           state: holds.has(key) ? 'held' : 'backoff',
           id: attempts.id,
           failures,
-          length: 1,
+          length: Math.max(1, letters),
           attempt: calls.attempt,
           firstFailedAt,
           dueAt,
@@ -208,6 +208,36 @@ export class DeadLetterQueue {
   /** Null for a live key. */
   stateOf(key: string): StoredKey['reportedState'] {
     return this.#keys.get(key)?.reportedState ?? null;
+  }
+
+  /** Whether some key has dead letters that are being delivered, or can be at any moment. */
+  get hasUnparkedKeys(): boolean {
+    return this.#keys.size > this.#keys.in('parked').size;
+  }
+
+  storedKeys(): Iterable<string> {
+    return this.#keys.names();
+  }
+
+  /** The session's record of a key that has dead letters. */
+  stored(key: string): Readonly<StoredKey> | undefined {
+    return this.#keys.get(key);
+  }
+
+  /** Delivers no further dead letter of the keys until the returned function is called. Unlike a hold, it leaves a backoff as it is. */
+  stop(keys: readonly string[]): () => void {
+    const { stopped } = this.#keys;
+    for (const key of keys) stopped.set(key, (stopped.get(key) ?? 0) + 1);
+    this.#pages.stop();
+    return () => {
+      for (const key of keys) {
+        const left = (stopped.get(key) ?? 1) - 1;
+        if (left > 0) stopped.set(key, left);
+        else stopped.delete(key);
+        this.#released.recheck(this.#keys.get(key));
+      }
+      this.#context.advance();
+    };
   }
 
   /** An operator in this process may have released keys. */

@@ -10,7 +10,7 @@ import { failureOf, joinFailures, scheduleRetry } from './failure.js';
 import { HandledBuffer } from './handled-buffer.js';
 import type { ReleasedKeys } from './released-keys.js';
 import { resumeAttempts, saveAttempts } from './saved-attempts.js';
-import type { StoredKey } from './stored-keys.js';
+import type { StoredKey, StoredKeys } from './stored-keys.js';
 import type { DeadLetterTable } from './table.js';
 
 /** Milliseconds that a page may wait in memory, and after which it is compared with the table, which an operator may change. */
@@ -35,6 +35,7 @@ interface Page {
 }
 
 interface LoadedPagesParts {
+  readonly keys: StoredKeys;
   readonly table: DeadLetterTable;
   readonly released: ReleasedKeys;
   readonly crashes: CrashDetector;
@@ -79,6 +80,16 @@ export class LoadedPages {
   /** Unloads every page that cannot run now. */
   sweep(): void {
     for (const page of this.#pages.values()) this.#unloadIfWaiting(page);
+  }
+
+  /** Unloads the pages of the stopped keys. One whose handler is running ends with that call. */
+  stop(): void {
+    for (const page of this.#pages.values()) {
+      const { strand } = page;
+      if (!this.#parts.keys.stopped.has(strand.key)) continue;
+      strand.cut(Math.max(1, strand.inFlight));
+      this.#unloadIfWaiting(page);
+    }
   }
 
   /** Resolves when the dead letters that were handled so far are marked in the table, or the session is ending. */
@@ -180,9 +191,10 @@ export class LoadedPages {
 
   #mustWait({ strand: { key, state, dueAt, group }, stored, loadedAt, checkedAt }: Page): boolean {
     const { executor, gate } = this.#context;
-    const { released, stopping } = this.#parts;
+    const { keys, released, stopping } = this.#parts;
     if (state !== 'ready' && state !== 'backoff' && state !== 'held') return false;
-    if (stopping.aborted || checkedAt === null || !executor.holds.mayRun(key)) return true;
+    if (stopping.aborted || checkedAt === null || keys.stopped.has(key) || !executor.holds.mayRun(key))
+      return true;
     const now = performance.now();
     const isAwaited = released.queue.isAwaited(stored);
     if (state === 'backoff') return isAwaited || dueAt - now >= MAX_WAIT;

@@ -71,7 +71,7 @@ export class ReleasedKeys {
   /** Queues a released key if it may start. */
   recheck(stored: StoredKey | undefined): void {
     const { holds, progress, strands } = this.#context.executor;
-    if (stored?.state.is !== 'released') return;
+    if (stored?.state.is !== 'released' || this.#parts.keys.stopped.has(stored.key)) return;
     const { key, attempts } = stored;
     const live = strands.get(key);
     if (live !== undefined) live.isWatched = true;

@@ -115,6 +115,7 @@ export class Releaser {
     const { key } = stored;
     if (key === UNKNOWN_KEY && (await this.#undeliverable.resolveUnknownKey()) === null) return 'waits';
     for (let count = 0; !this.#isStopping() && this.#context.executor.holds.mayRun(key); count += 1) {
+      if (keys.stopped.has(key)) break;
       if (count >= PAGES_BEFORE_YIELD && released.queue.isAwaited(stored)) return 'yielded';
       const limit = this.#budget.letters(keys.in('delivering').size + released.queued);
       const page = await this.#read(stored, limit);

@@ -31,7 +31,7 @@ export const PARKED: KeyState = { is: 'parked' };
 export const RELEASED: KeyState = { is: 'released' };
 
 /** What is known of the first dead letter of a key. */
-export interface StoredHead extends Pick<OutboxEvent, 'key' | 'id' | 'position'> {
+export interface StoredHead extends Pick<OutboxEvent, 'key' | 'id' | 'type' | 'position'> {
   /** Undefined without groups, and before the key's first strand in this session. */
   readonly group: string | undefined;
   readonly commitTime: string;
@@ -63,8 +63,8 @@ export class StoredKey {
   constructor(readonly key: string) {}
 
   noteHead(event: OutboxEvent, groups: Groups | null): void {
-    const { key, id, position, transaction } = event;
-    this.head = { key, id, position, group: groups?.nameOf(event), commitTime: transaction.commitTime };
+    const { key, id, type, position, transaction } = event;
+    this.head = { key, id, type, position, group: groups?.nameOf(event), commitTime: transaction.commitTime };
   }
 
   /** Whether it is parked, or is only having one of the scheduled retries of a parked key. */
@@ -90,6 +90,8 @@ export class StoredKey {
 export class StoredKeys {
   /** While it is set, it collects the keys whose state changes. */
   changes: Set<string> | null = null;
+  /** The keys whose dead letters an operator is skipping or discarding, with the number of such commands. None is loaded. */
+  readonly stopped = new Map<string, number>();
   readonly #byKey = new Map<string, StoredKey>();
   readonly #byState: Readonly<Record<KeyState['is'], Set<StoredKey>>> = {
     ahead: new Set(),
@@ -106,6 +108,10 @@ export class StoredKeys {
 
   get(key: string): StoredKey | undefined {
     return this.#byKey.get(key);
+  }
+
+  names(): Iterable<string> {
+    return this.#byKey.keys();
   }
 
   in(state: KeyState['is']): ReadonlySet<StoredKey> {

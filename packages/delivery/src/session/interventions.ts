@@ -4,11 +4,12 @@ import {
   type DeadLetter,
   type DeadLetterResult,
   type Duration,
+  type OutboxEvent,
   type RemedyLike,
   type Strand,
   type StrandState,
 } from '@strandline/core';
-import { within } from '@strandline/core/timing';
+import { withDeadline, within } from '@strandline/core/timing';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { HeadWriter } from '../dead-letters/head-writer.js';
 import type { StoredHeads } from '../dead-letters/stored-heads.js';
@@ -29,6 +30,15 @@ export interface InterventionOptions {
   readonly wait?: Duration;
   /** The expected position of the key's first event. If another event is first by now, nothing is changed. */
   readonly position?: string;
+}
+
+/** The one event that a skip would give up. */
+export interface SkipPlan {
+  readonly key: string;
+  readonly events: 1;
+  readonly id: string;
+  readonly type: string | null;
+  readonly position: string;
 }
 
 /** The result of retrying, parking or skipping a key. */
@@ -100,6 +110,26 @@ export class Interventions {
     return { key, position, outcome: 'done' };
   }
 
+  /** Throws as `giveUp` would. */
+  async planSkip(key: string, expected: string | undefined): Promise<SkipPlan> {
+    if (this.#heads === undefined) throw noDeadLetterTable(key, 'skip');
+    const { storedHeads } = this.#deadLetters ?? {};
+    const { id, type, position } =
+      storedHeads?.has(key) === true
+        ? await this.#storedHead(storedHeads, key)
+        : this.#strandOf(key, expected).head.event;
+    if ((expected ?? position) !== position) throw unknownEvent(key, expected);
+    return { key, events: 1, id, type, position };
+  }
+
+  async #storedHead(heads: StoredHeads, key: string): Promise<OutboxEvent> {
+    const loaded = this.#context.executor.strands.get(key);
+    if (loaded !== undefined) return loaded.head.event;
+    const letter = await withDeadline(DEFAULT_WAIT, heads.first(key), () => tableSilent(key));
+    if (letter === null) throw unknownEvent(key);
+    return letter.event;
+  }
+
   /** Stores the head in the dead-letter table, alone (`skip`) or with the key's later events (`park`). */
   async giveUp(key: string, how: 'park' | 'skip', options: InterventionOptions): Promise<Intervention> {
     if (this.#heads === undefined) throw noDeadLetterTable(key, how);
@@ -163,6 +193,19 @@ export class Interventions {
     if (!(await inTime(done))) return { key, position, outcome: 'under way' };
     if (!(await done)) throw unknownEvent(key, position);
     return { key, position, outcome: 'done' };
+  }
+
+  /** See `DeadLetterQueue.stop`. */
+  stop(keys: readonly string[]): () => void {
+    return (keys.length === 0 ? undefined : this.#deadLetters?.stop(keys)) ?? (() => undefined);
+  }
+
+  /** Waits until the stopped keys have no dead letter in memory, and the table knows of all that were handled. Returns the others. */
+  async untilAtRest(keys: readonly string[], wait: number): Promise<string[]> {
+    const isLoaded = (key: string): boolean => this.#deadLetters?.stored(key)?.state.is === 'delivering';
+    const loaded = keys.filter(isLoaded);
+    await this.#until('', performance.now() + wait, () => !loaded.some(isLoaded)).catch(() => undefined);
+    return loaded.filter(isLoaded);
   }
 
   /** The dead-letter table was changed by a command in this process. */

@@ -29,7 +29,15 @@ export interface SessionView {
   readonly committer: View<Committer, 'watermark' | 'unsaved' | 'available' | 'awaitsSqlStore'>;
   readonly deadLetters: View<
     DeadLetterQueue,
-    'status' | 'stateOf' | 'failingKeys' | 'deferredKeys' | 'releasedHeads' | 'canOverflow'
+    | 'status'
+    | 'stateOf'
+    | 'stored'
+    | 'storedKeys'
+    | 'failingKeys'
+    | 'deferredKeys'
+    | 'releasedHeads'
+    | 'canOverflow'
+    | 'hasUnparkedKeys'
   > | null;
 }
 

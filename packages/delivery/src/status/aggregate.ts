@@ -84,6 +84,7 @@ export function mergeDetails(all: readonly InstanceDetails[]): InstanceDetails {
     turns: largest(known(all, 'turns').flat(), 'age'),
     failing: largest(known(all, 'failing').flat(), 'age'),
     retrying: sum(known(all, 'retrying')),
+    retryingStored: sum(known(all, 'retryingStored')),
     deferred: known(all, 'deferred').flat().slice(0, LISTED_KEYS),
     ...firstOf(all, ['outageError', 'givesUp', 'throttled', 'notOpened', 'restarts', 'groups']),
     hot: largest(known(all, 'hot').flat(), 'events'),

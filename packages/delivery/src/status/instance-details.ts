@@ -227,6 +227,8 @@ const detailsSchema = z.object({
   ),
   /** How many keys are failing, and neither halted nor held. */
   retrying: number.optional(),
+  /** Those of them that spend their backoff in the dead-letter table, and so are not among `strands`. */
+  retryingStored: number.optional(),
   /** Keys whose handler has deferred an event that has not failed. */
   deferred: z.array(z.object({ key: text, nextTryIn: number })).optional(),
   /** The keys with the most events in this process. */

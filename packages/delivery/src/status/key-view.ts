@@ -7,10 +7,12 @@ import {
   type Order,
   type OutboxEvent,
   type ShortError,
+  type WaitingKey,
 } from '@strandline/core';
 import type { SessionView } from '../session/view.js';
 import type { KeyHistoryEntry } from '../telemetry/happenings.js';
-import { snapshotOf, viewOf, type StrandView } from './strand-view.js';
+import { isParked, pendingViewOf } from './stored-view.js';
+import { snapshotOf, type StrandView } from './strand-view.js';
 
 /** The most events and dead letters that a view lists. */
 const LISTED_EVENTS = 100;
@@ -53,9 +55,9 @@ export interface KeyView {
    * that has no events here may belong to another process.
    */
   readonly owned: boolean;
-  /** Its strand; null if it has no pending events. */
+  /** Its strand, also if its events have overflowed; null if it has no pending events, or is parked. */
   readonly strand: StrandView | null;
-  /** Its oldest pending events, at most 100. `strand.depth` is the total. */
+  /** Its oldest pending events in memory, at most 100. `strand.depth` is the total. */
   readonly waiting: readonly WaitingEvent[];
   /**
    * Set if its events go to the dead-letter table. `notStored` counts those that are not stored yet. A key that is
@@ -73,9 +75,11 @@ export interface KeyView {
   readonly paused: Order | null;
   /**
    * Up to 50 of its dead letters, in storage order; null without `deadLetters`, or if the table cannot be
-   * read.
+   * read. If it has more, waiting ones are preferred, and then skipped ones.
    */
   readonly letters: readonly DeadLetterView[] | null;
+  /** The number of all its waiting dead letters; null as `letters` is. */
+  readonly waitingLetters: number | null;
   /** Why the dead-letter table cannot be read. */
   readonly lettersError: ShortError | null;
   /** Its recent failures and operator commands, oldest first. */
@@ -86,6 +90,7 @@ export interface KeyView {
 export function liveViewOf(
   session: SessionView,
   key: string,
+  table: ReadonlyMap<string, WaitingKey> | null,
 ): Pick<KeyView, 'strand' | 'waiting' | 'parked'> {
   const { executor } = session;
   const letters = session.deadLetters?.status();
@@ -94,8 +99,10 @@ export function liveViewOf(
   const isRunning = strand?.state === 'running' || strand?.state === 'stuck';
   const inFlight = isRunning ? strand.inFlight : 0;
   const events = strand === undefined ? [] : strand.events(Math.min(strand.length, LISTED_EVENTS));
+  const stored = session.deadLetters?.stored(key);
+  const isAtRest = strand === undefined && stored !== undefined && isParked(stored);
   return {
-    strand: strand === undefined ? null : viewOf(strand, snapshotOf(session, [strand])),
+    strand: isAtRest ? null : pendingViewOf(snapshotOf(session, strand ? [strand] : []), key, table),
     waiting: events.map((event, n) => ({
       id: event.id,
       type: event.type,

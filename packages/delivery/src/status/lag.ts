@@ -5,7 +5,7 @@ import type { SessionView } from '../session/view.js';
 interface Lag {
   /** Those in the dead-letter table. The others are the unsettled ones. */
   readonly storedEvents: number;
-  readonly oldest: Omit<StoredHead, 'group'> | null;
+  readonly oldest: Omit<StoredHead, 'group' | 'type'> | null;
 }
 
 /** An event in the table has settled, but the handler has not seen it. Those of parked and held keys are not on their way. */

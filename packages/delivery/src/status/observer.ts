@@ -110,6 +110,7 @@ export class Observer {
       breaker: breakerOf(session),
       ...groupsOf(session),
       ...notableKeys(keysOf(session), now, notesOf(session)),
+      retryingStored: [...(deadLetters?.failingKeys() ?? [])].filter((one) => one.state !== 'held').length,
       paused: session.backpressure.reason,
       watermark: cut(executor.progress.watermark, MAX_POSITION_LENGTH),
       settledBefore,

@@ -1,9 +1,11 @@
-import type { Strand, StrandState } from '@strandline/core';
+import type { Strand, StrandState, WaitingKey } from '@strandline/core';
+import type { StoredKey } from '../dead-letters/stored-keys.js';
 import type { SessionView } from '../session/view.js';
 import { PipelineError } from '../support/errors.js';
 import { yieldToEventLoop } from '../support/promises.js';
 import { shortKey } from '../support/short-key.js';
-import { snapshotOf, viewOf, type StrandView } from './strand-view.js';
+import { pendingViewOf, storedKeyOf, storedStateOf } from './stored-view.js';
+import { snapshotOf, storedEventsOf, type StrandView } from './strand-view.js';
 
 /** Strands scanned between yields to the event loop. That takes less than a millisecond. */
 const CHUNK = 2_048;
@@ -34,7 +36,7 @@ export interface StrandList {
   readonly strands: readonly StrandView[];
   /** The `after` value for the next page; null on the last page. */
   readonly next: string | null;
-  /** The number of live keys. */
+  /** The number of keys with pending events, in memory or in the dead-letter table. A parked key counts only while it is held. */
   readonly live: number;
   readonly looked: number;
 }
@@ -48,15 +50,23 @@ interface Cursor {
 }
 
 interface Candidate extends Cursor {
-  readonly strand: Strand;
+  /** `key` may be an abbreviation. */
+  readonly fullKey: string;
   readonly session: SessionView;
 }
 
+/** What the dead-letter table has of these keys; null if it does not answer. */
+export type ReadTable = (keys: readonly string[]) => Promise<ReadonlyMap<string, WaitingKey> | null>;
+
 /**
- * Scans all live strands in chunks, so the result is not a snapshot of one instant. Throws `PIPELINE_CONTROL` for an
+ * Scans all strands, and the keys whose events have overflowed, in chunks, so the result is not a snapshot of one instant. Throws `PIPELINE_CONTROL` for an
  * invalid query.
  */
-export async function listStrands(sessions: readonly SessionView[], query: StrandQuery): Promise<StrandList> {
+export async function listStrands(
+  sessions: readonly SessionView[],
+  query: StrandQuery,
+  readTable: ReadTable,
+): Promise<StrandList> {
   const { sort = 'age', limit = DEFAULT_LIMIT, state, search, after } = query;
   checkField('sort', sort, SORTS.includes(sort), SORTS.join(', '));
   checkField(
@@ -69,6 +79,9 @@ export async function listStrands(sessions: readonly SessionView[], query: Stran
   const page = new Page(limit + 1, from);
   let live = 0;
   let looked = 0;
+  let stored = 0;
+  const matches = (key: string, found: StrandState): boolean =>
+    (state === undefined || found === state) && (search === undefined || key.includes(search));
   for (const session of sessions) {
     const weigh = weightFunction(session, sort);
     const strands = sort === 'slowest' ? runningOf(session) : session.executor.strands.values();
@@ -77,30 +90,40 @@ export async function listStrands(sessions: readonly SessionView[], query: Stran
       // New strands appear during the scan, which might otherwise never end.
       if (looked >= live) break;
       looked += 1;
-      if (
-        (state === undefined || strand.state === state) &&
-        (search === undefined || strand.key.includes(search))
-      )
-        page.offer(session, strand, weigh(strand));
+      if (matches(strand.key, strand.state)) page.offer(session, strand.key, weigh(strand));
       if (looked % CHUNK === 0) await yieldToEventLoop();
     }
+    for (const [index, key] of [...(session.deadLetters?.storedKeys() ?? [])].entries()) {
+      if (index % CHUNK === CHUNK - 1) await yieldToEventLoop();
+      const record = storedKeyOf(session, key);
+      if (record === undefined) continue;
+      stored += 1;
+      if (matches(key, storedStateOf(session, record))) page.offer(session, key, storedWeight(record, sort));
+    }
   }
-  // Leaves out the strands that were settled during the scan.
-  const found = page.candidates.filter(
-    ({ strand, session }) => session.executor.strands.get(strand.key) === strand,
-  );
-  const shown = found.slice(0, limit);
+  const shown = page.candidates.slice(0, limit);
   const last = page.candidates.length > limit ? shown.at(-1) : undefined;
-  const viewed = shown.map(({ strand }) => strand);
-  const snapshots = new Map(sessions.map((session) => [session, snapshotOf(session, viewed)]));
+  // A key that overflows during the scan is found twice.
+  const owners = new Map(shown.map(({ fullKey, session }) => [fullKey, session]));
+  const table = await readTable(
+    [...owners].flatMap(([key, { deadLetters }]) => (deadLetters?.stored(key) === undefined ? [] : key)),
+  );
+  const snapshots = new Map(
+    sessions.map((session) => {
+      const strands = [...owners.keys()].flatMap((key) => session.executor.strands.get(key) ?? []);
+      return [session, snapshotOf(session, strands)];
+    }),
+  );
   return {
-    strands: shown.flatMap(({ strand, session }) => {
+    strands: [...owners].flatMap(([key, session]) => {
       const snapshot = snapshots.get(session);
-      return snapshot === undefined ? [] : [viewOf(strand, snapshot)];
+      const view = snapshot && pendingViewOf(snapshot, key, table);
+      // Leaves out the keys whose events were settled or skipped during the scan.
+      return !view || (sort === 'failing' && view.lastError === null) ? [] : view;
     }),
     next: last === undefined ? null : JSON.stringify([last.weight, last.key]),
-    live,
-    looked,
+    live: live + stored,
+    looked: looked + stored,
   };
 }
 
@@ -120,12 +143,12 @@ class Page {
     return this.#candidates;
   }
 
-  offer(session: SessionView, strand: Strand, weight: number): void {
+  offer(session: SessionView, fullKey: string, weight: number): void {
     if (Number.isNaN(weight)) return;
     const candidates = this.#candidates;
     const last = candidates.at(-1);
     // The key becomes part of a cursor, which must fit in a URL.
-    const key = shortKey(strand.key);
+    const key = shortKey(fullKey);
     if (candidates.length === this.#limit && last !== undefined && isBefore(last, weight, key)) return;
     if (this.#from !== null && !isBefore(this.#from, weight, key)) return;
     let low = 0;
@@ -135,7 +158,7 @@ class Page {
       if (other !== undefined && isBefore(other, weight, key)) low = middle + 1;
       else high = middle;
     }
-    candidates.splice(low, 0, { session, strand, weight, key });
+    candidates.splice(low, 0, { session, fullKey, weight, key });
     if (candidates.length > this.#limit) candidates.pop();
   }
 }
@@ -147,7 +170,7 @@ function isBefore(cursor: Cursor, weight: number, key: string): boolean {
 function weightFunction(session: SessionView, sort: StrandSort): Weigh {
   switch (sort) {
     case 'depth':
-      return ({ length }) => length;
+      return ({ key, length }) => length + storedEventsOf(session, key);
     case 'failing':
       return ({ firstFailedAt }) => -firstFailedAt;
     case 'age':
@@ -159,6 +182,13 @@ function weightFunction(session: SessionView, sort: StrandSort): Weigh {
       return (strand) => -(startedAt.get(strand) ?? NaN);
     }
   }
+}
+
+function storedWeight({ letters, attempts, head }: Readonly<StoredKey>, sort: StrandSort): number {
+  if (sort === 'depth') return letters;
+  if (sort === 'failing') return -(attempts?.calls.failures?.firstAt ?? NaN);
+  // A key whose first event is not known yet comes from an earlier owner, and so is among the oldest.
+  return sort === 'age' ? -(head === null ? 0 : Date.parse(head.commitTime)) : NaN;
 }
 
 function* runningOf(session: SessionView): Generator<Strand> {

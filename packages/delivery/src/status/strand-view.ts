@@ -5,12 +5,13 @@ import {
   type ShortError,
   type Strand,
   type StrandState,
+  type WaitingKey,
 } from '@strandline/core';
 import type { RunningCall } from '../engine/in-flight.js';
 import type { SessionView } from '../session/view.js';
 import { canonicalKey } from '../support/short-key.js';
 
-/** A snapshot of one live key, without payloads. Times are ISO 8601 UTC, and durations are milliseconds. */
+/** A snapshot of one key with pending events, without payloads. Times are ISO 8601 UTC, and durations are milliseconds. */
 export interface StrandView {
   readonly key: string;
   /** With `groups`, that of its first pending event, as the status names it. */
@@ -20,6 +21,8 @@ export interface StrandView {
   readonly held: boolean;
   /** Its pending events, including those being handled. */
   readonly depth: number;
+  /** Those of them that are in the dead-letter table, as after an overflow. Absent if there are none. */
+  readonly stored?: number;
   readonly head: {
     readonly id: string;
     readonly type: string | null;
@@ -55,7 +58,7 @@ export interface StrandView {
 }
 
 /** The state that all views of one instant share. */
-interface ViewSnapshot {
+export interface ViewSnapshot {
   readonly session: SessionView;
   readonly calls: ReadonlyMap<Strand, RunningCall>;
   /** The monotonic time and the wall-clock time. */
@@ -73,12 +76,13 @@ export function snapshotOf(session: SessionView, strands: readonly Strand[]): Vi
   return { session, calls, now: performance.now(), wall: Date.now() };
 }
 
-export function viewOf(strand: Strand, snapshot: ViewSnapshot): StrandView {
+export function viewOf(strand: Strand, snapshot: ViewSnapshot, table?: WaitingKey): StrandView {
   const { session, calls, now, wall } = snapshot;
   const { key, state, length, attempt, head, firstFailedAt, lastFailedAt, dueAt } = strand;
   const { id, type, position, transaction } = head.event;
   const { groups } = session.executor;
   const call = calls.get(strand);
+  const stored = storedEventsOf(session, key, table);
   const when = (time: number): string => new Date(wall - now + time).toISOString();
   const at = (time: number): string | null => (Number.isNaN(time) ? null : when(time));
   return {
@@ -86,7 +90,8 @@ export function viewOf(strand: Strand, snapshot: ViewSnapshot): StrandView {
     ...(groups && { group: canonicalKey(groups.nameOf(head.event)) }),
     state,
     held: session.executor.holds.has(key),
-    depth: length,
+    depth: length + stored,
+    ...(stored > 0 && { stored }),
     head: { id, type, position, committedAt: transaction.commitTime },
     age: Math.max(0, wall - Date.parse(transaction.commitTime)),
     attempts: attempt,
@@ -97,11 +102,24 @@ export function viewOf(strand: Strand, snapshot: ViewSnapshot): StrandView {
     nextTryAt: at(state === 'halted' ? session.halted.retryAt(strand) : dueAt),
     turn: call === undefined ? null : callOf(call, wall),
     holdsUp: {
-      behind: length - Math.max(1, call === undefined ? 1 : strand.inFlight),
+      behind: length + stored - Math.max(1, call === undefined ? 1 : strand.inFlight),
       watermark:
         session.executor.progress.oldest === head.event ? watermarkOf(session, transaction.commitTime) : null,
     },
   };
+}
+
+/** The key's pending events that are not in its strand. */
+export function storedEventsOf(
+  { deadLetters, executor }: SessionView,
+  key: string,
+  table?: WaitingKey,
+): number {
+  const stored = deadLetters?.stored(key);
+  if (stored === undefined) return 0;
+  const strand = executor.strands.get(key);
+  const loaded = strand?.origin === 'table' ? strand.length : 0;
+  return Math.max(0, (table?.letters ?? stored.letters) - loaded) + (executor.parked.get(key)?.length ?? 0);
 }
 
 function callOf({ strand, stuck, startedAt }: RunningCall, wall: number): StrandView['turn'] {

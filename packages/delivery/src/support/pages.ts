@@ -27,3 +27,9 @@ export async function summariesOf<Item extends { readonly id: string }, Summary>
   }
   return found;
 }
+
+export function chunksOf<Item>(items: readonly Item[], size: number): Item[][] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, n) =>
+    items.slice(n * size, (n + 1) * size),
+  );
+}

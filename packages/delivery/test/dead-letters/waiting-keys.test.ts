@@ -311,6 +311,39 @@ describe.each<[string, (shop: Shop) => unknown]>([
     return shop;
   }
 
+  it('is listed as before, with all its events', async () => {
+    const { pipeline } = await overflowed();
+    const isHeld = (await advanceUntil(pipeline.control.controls())).held.length > 0;
+    const view = {
+      key: 'slow',
+      state: isHeld ? 'held' : 'backoff',
+      depth: 2,
+      stored: 2,
+      head: { position: 'p1' },
+    };
+    const queries = [isHeld ? { state: 'held' as const } : { sort: 'failing' as const }, { search: 'slo' }];
+    for (const query of queries)
+      expect(await advanceUntil(pipeline.strands(query))).toMatchObject({ strands: [view], live: 1 });
+    expect(await advanceUntil(pipeline.key('slow'))).toMatchObject({ strand: view, waitingLetters: 2 });
+    const { retryingStored, heldReleased } = pipeline.details();
+    expect([retryingStored, heldReleased]).toEqual(isHeld ? [0, 1] : [1, 0]);
+
+    expect(await advanceUntil(pipeline.deadLetters?.discard('slow') ?? expect.fail())).toBe(2);
+    expect((await advanceUntil(pipeline.strands({ search: 'slo' }))).strands).toEqual([]);
+  });
+
+  it('is the only event that the plan of a skip gives up', async () => {
+    const shop = await overflowed();
+    const { control } = shop.pipeline;
+    const plan = await advanceUntil(control.planSkip('slow'));
+    expect(plan).toMatchObject({ key: 'slow', events: 1, id: '1' });
+    expect(await advanceUntil(control.skip('slow', { plan }))).toMatchObject({ outcome: 'done' });
+    await expect(advanceUntil(control.skip('slow', { plan }))).rejects.toMatchObject({
+      code: 'PLAN_CHANGED',
+    });
+    expect(shop.letters).toBe(1);
+  });
+
   it('can be skipped, but not by the position of another', async () => {
     const shop = await overflowed();
     const { control } = shop.pipeline;

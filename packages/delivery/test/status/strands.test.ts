@@ -96,7 +96,9 @@ describe('strands', () => {
       if (!isDone) setImmediate(count);
     };
     setImmediate(count);
-    const { strands, looked } = await listStrands([session], { sort: 'age', search: '9999' });
+    const { strands, looked } = await listStrands([session], { sort: 'age', search: '9999' }, () =>
+      Promise.resolve(null),
+    );
     isDone = true;
     expect(looked).toBe(100_000);
     expect(strands.map(({ key }) => key)).toContain('key 99990');

@@ -36,6 +36,8 @@ export interface RecordedEvent {
    * or discarded, or it was erased. `filtered`: the pipeline's `filter` dropped it.
    */
   readonly state: 'delivered' | 'pending' | 'parked' | 'skipped' | 'filtered';
+  /** Set on a skipped event that was discarded, and so cannot be retried. */
+  readonly discarded?: true;
   /** With `describe`: its type and, with the option `groups`, its group. If they are unknown, `row` says why. */
   readonly type?: string | null;
   readonly group?: string;
@@ -137,9 +139,11 @@ export class HistoryOperations implements HistoryClient {
       // Read in the order in which an event moves: from pending to the dead-letter table, and from there to a mark.
       const pending = new Set(await store.pendingIds(name));
       const stored = new Map<HistoryEntry, RecordedEvent['state']>();
+      const gone = new Set<HistoryEntry>();
       const described = new Map<HistoryEntry, Partial<RecordedEvent>>();
       for await (const [entry, { state, event }] of this.#deadLettersOf(key, entries)) {
         stored.set(entry, STATES[state]);
+        if (state === 'discarded') gone.add(entry);
         if (describe) described.set(entry, this.#describe(event));
       }
       // Unknown counts as discarded, so that the list claims no delivery that it cannot show.
@@ -162,6 +166,8 @@ export class HistoryOperations implements HistoryClient {
           committedAt: entry.transaction.commitTime,
           transaction: entry.transaction.id,
           state: stateOf(entry),
+          ...(stateOf(entry) === 'skipped' &&
+            (gone.has(entry) || discarded.has(entry)) && { discarded: true as const }),
           ...described.get(entry),
         })),
       );

@@ -102,9 +102,9 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
     release: (fence) => calls.call(() => store.release(fence)),
     desk: () => ({
       ...store.desk(),
-      async skipHead(pipeline, key, letter) {
+      async skipHead(pipeline, key, letter, check) {
         world.unfinishedLetters.finish();
-        const skipped = await store.desk().skipHead(pipeline, key, letter);
+        const skipped = await store.desk().skipHead(pipeline, key, letter, check);
         // Only an operator's command on that key excuses it.
         if (
           skipped !== null &&
@@ -114,16 +114,16 @@ export function simulatedLetters(world: World, member: Member): DeadLetterStore 
         return skipped;
       },
       // Only the events of a group that the operator has named are excused. Any other would count as lost.
-      resolve(pipeline, ids, action) {
+      async resolve(pipeline, ids, action, check) {
         world.unfinishedLetters.finish();
-        for (const { id, state, event } of action === 'discard' ? world.letters.all(pipeline) : [])
-          if (
-            state === 'waiting' &&
-            ids.includes(String(id)) &&
-            world.destination.removed.has(world.log.rowOf(event).group)
-          )
+        const waiting = world.letters
+          .all(pipeline)
+          .filter(({ id, state }) => state === 'waiting' && ids.includes(String(id)));
+        const resolved = store.desk().resolve?.(pipeline, ids, action, check);
+        for (const { state, event } of waiting)
+          if (state === 'discarded' && world.destination.removed.has(world.log.rowOf(event).group))
             world.promises.leftOut(event);
-        return store.desk().resolve?.(pipeline, ids, action) ?? Promise.reject(new Error('no resolve'));
+        return resolved ?? Promise.reject(new Error('no resolve'));
       },
     }),
     close: () => Promise.resolve(),

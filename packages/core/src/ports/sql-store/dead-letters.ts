@@ -326,6 +326,16 @@ export interface DeadLetterCounts {
   readonly skipped: number;
 }
 
+/**
+ * Called within a change, before anything is written. If it returns false, nothing is. `letters` has those of the given dead letters
+ * that are waiting or skipped, and `released` the released keys of the waiting ones. A store that does not call it leaves a moment in
+ * which another operator's change goes unnoticed.
+ */
+export type ResolveCheck = (found: {
+  readonly letters: readonly Pick<DeadLetter, 'id' | 'state'>[];
+  readonly released: readonly string[];
+}) => boolean;
+
 /** An admin client for the dead-letter table, usable from any process. Each change is one transaction. */
 export interface DeadLetterStoreClient {
   /**
@@ -356,17 +366,19 @@ export interface DeadLetterStoreClient {
    * Skips the first waiting dead letter of a key, releases the key, and returns the dead letter. Returns null
    * and changes nothing if none waits, or if `letter` is given and is not the id of the first one.
    */
-  skipHead(pipeline: string, key: string, letter?: string): Promise<DeadLetter | null>;
+  skipHead(pipeline: string, key: string, letter?: string, check?: ResolveCheck): Promise<DeadLetter | null>;
   /** Discards all waiting and skipped dead letters of a key, releases the key, and returns their number. */
   discard(pipeline: string, key: string): Promise<number>;
   /**
    * Retries or discards those of these dead letters that are waiting or skipped, and no others. It releases a key only if its first
-   * waiting dead letter is among them. Without this method, the dead letters of a group can only be listed and exported.
+   * waiting dead letter is among them. Without this method, the dead letters of a group can only be listed and exported, and
+   * only a skip can keep to a plan that was shown.
    */
   resolve?(
     pipeline: string,
     ids: readonly string[],
     action: 'retry' | 'discard',
+    check?: ResolveCheck,
   ): Promise<{ readonly letters: number; readonly released: readonly string[] }>;
   /**
    * Discards these dead letters as `resolve` does, and deletes them at once, whatever their state. It changes nothing if one waits

@@ -25,8 +25,21 @@ export interface WaitingKey {
   /** A `DeadLetterReason`. */
   readonly reason: string;
   readonly error: ShortError | null;
-  /** When it is or was released, ISO 8601 UTC; null if it waits for an operator. */
+  /**
+   * When it is or was released, ISO 8601 UTC; null if it waits for an operator. It is the start of 1970 for a key that an operator
+   * has released, or that has overflowed.
+   */
   readonly releaseAt: string | null;
+  /** The number of its waiting dead letters. */
+  readonly letters?: number;
+  /** The first one's number, and its event. */
+  readonly first?: {
+    readonly letter: string;
+    readonly id: string;
+    readonly type: string | null;
+    readonly position: string;
+    readonly committedAt: string;
+  };
 }
 
 /** Queries over all of a pipeline's dead letters that read no payloads. */

@@ -1,7 +1,13 @@
-import type { DeadLetter, DeadLetterStoreClient, DeadLetterCounts, DeadLetterFilter } from '@strandline/core';
+import type {
+  DeadLetter,
+  DeadLetterStoreClient,
+  DeadLetterCounts,
+  DeadLetterFilter,
+  ResolveCheck,
+} from '@strandline/core';
 import { updateMatching } from './update-matching.js';
 import type { SqlSession } from '../database/dialect.js';
-import { eraseById, resolveById } from './by-id.js';
+import { eraseById, presentStateOf, resolveById } from './by-id.js';
 import { conditionsOf } from './filter.js';
 import { AT_ONCE, countDown, releaseKey } from './key-row.js';
 import { fromRow, SELECTED } from './letter-rows.js';
@@ -97,7 +103,7 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
     );
   }
 
-  skipHead(pipeline: string, key: string, letter?: string): Promise<DeadLetter | null> {
+  skipHead(pipeline: string, key: string, letter?: string, check?: ResolveCheck): Promise<DeadLetter | null> {
     const { letters } = this.#tables;
     return this.#change<DeadLetter | null>(pipeline, null, async (session, owner) => {
       const { rows } = await session.run(
@@ -107,6 +113,8 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
       );
       const [head] = rows;
       if (head === undefined || (letter !== undefined && String(head['id']) !== letter)) return null;
+      if (check?.(await presentStateOf(session, this.#tables, owner, [String(head['id'])])) === false)
+        return null;
       await session.run(`update ${letters} set state = 'skipped' where id = ?`, [String(head['id'])]);
       await this.#release(session, owner, key, 1);
       return fromRow({ ...head, state: 'skipped' });
@@ -131,10 +139,14 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
     pipeline: string,
     ids: readonly string[],
     action: 'retry' | 'discard',
+    check?: ResolveCheck,
   ): ReturnType<typeof resolveById> {
     const valid = ids.filter((id) => ID.test(id));
-    return this.#change(pipeline, { letters: 0, released: [] }, (session, owner) =>
-      resolveById(session, this.#tables, owner, valid, action),
+    const nothing = { letters: 0, released: [] };
+    return this.#change(pipeline, nothing, async (session, owner) =>
+      check?.(await presentStateOf(session, this.#tables, owner, valid)) === false
+        ? nothing
+        : resolveById(session, this.#tables, owner, valid, action),
     );
   }
 

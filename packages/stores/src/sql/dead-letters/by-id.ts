@@ -1,3 +1,4 @@
+import type { DeadLetterState, ResolveCheck } from '@strandline/core';
 import { chunksOf, LIST } from '../database/chunks.js';
 import type { Row, SqlSession } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
@@ -61,6 +62,24 @@ export async function resolveById(
   return { letters: all.length, released };
 }
 
+/** What a `ResolveCheck` gets for these dead letters. */
+export async function presentStateOf(
+  session: SqlSession,
+  tables: Tables,
+  owner: Owner,
+  ids: readonly string[],
+): Promise<Parameters<ResolveCheck>[0]> {
+  const letters: { id: string; state: DeadLetterState }[] = [];
+  const keys = new Set<string>();
+  for await (const { row, key } of unresolved(session, tables, owner, ids)) {
+    letters.push({ id: String(row['id']), state: row['state'] as DeadLetterState });
+    if (row['state'] === 'waiting' && key !== null) keys.add(key);
+  }
+  const rows = await KeyRows.read(session, tables, owner, [...keys]);
+  const released = [...keys].filter((key) => stateOf(rows.get(key)?.releaseAt ?? null) === 'released');
+  return { letters, released };
+}
+
 /** See `DeadLetterStoreClient.erase`. */
 export async function eraseById(
   session: SqlSession,
@@ -68,11 +87,7 @@ export async function eraseById(
   owner: Owner,
   ids: readonly string[],
 ): Promise<'erased' | 'released'> {
-  const keys = new Set<string>();
-  for await (const { row, key } of unresolved(session, tables, owner, ids))
-    if (row['state'] === 'waiting' && key !== null) keys.add(key);
-  const rows = await KeyRows.read(session, tables, owner, [...keys]);
-  if ([...keys].some((key) => stateOf(rows.get(key)?.releaseAt ?? null) === 'released')) return 'released';
+  if ((await presentStateOf(session, tables, owner, ids)).released.length > 0) return 'released';
   await resolveById(session, tables, owner, ids, 'discard');
   const sql = (count: number): string =>
     `delete from ${tables.letters} where pipeline = ? and id in (${marks(count)})`;

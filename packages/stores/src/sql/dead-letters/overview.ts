@@ -64,8 +64,9 @@ export class SqlLetterOverview implements DeadLetterOverview {
     const hashes = only?.map((key) => hashOf(pipeline, key)) ?? [];
     const order = 'order by release_at is null desc, release_at desc, k.key_hash';
     const rows = await this.#transactions.rows(
-      `select l.event_key, l.reason, l.error_name, l.error_code, l.error_message, release_at
-        from (select key_hash, release_at from ${keys} k where ${this.#ofPipeline} and waiting > 0
+      `select l.event_key, l.reason, l.error_name, l.error_code, l.error_message, release_at, k.waiting,
+          l.id, l.event_id, l.event_type, l.log_position, l.commit_time
+        from (select key_hash, release_at, waiting from ${keys} k where ${this.#ofPipeline} and waiting > 0
           ${only === null ? '' : `and key_hash in (${marks(hashes.length)})`} ${order} limit ?) k
         join ${letters} l on l.id =
           (select f.id from ${letters} f where f.key_hash = k.key_hash and f.state = 'waiting' order by f.place limit 1)
@@ -77,6 +78,14 @@ export class SqlLetterOverview implements DeadLetterOverview {
       reason: textOf(row, 'reason'),
       error: row['error_name'] === null ? null : errorOf(row),
       releaseAt: textOrNull(row, 'release_at'),
+      letters: integerOf(row, 'waiting'),
+      first: {
+        letter: String(row['id']),
+        id: textOf(row, 'event_id'),
+        type: textOrNull(row, 'event_type'),
+        position: textOf(row, 'log_position'),
+        committedAt: textOf(row, 'commit_time'),
+      },
     }));
   }
 
