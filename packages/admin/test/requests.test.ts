@@ -303,6 +303,30 @@ test('a slow change times out, and is audited when it ends', async () => {
   });
 });
 
+const NOTHING_HELD = {
+  control: { controls: () => Promise.resolve({ paused: null, held: [] }) },
+  strands: () => Promise.resolve({ strands: [] }),
+};
+
+test.each([
+  ['/letters/skip', { key: '' }, 'key is empty'],
+  ['/keys/hold', {}, 'key is missing'],
+  ['/letters/discard', { keys: [] }, 'keys is empty'],
+  ['/letters/retry', { state: 'gone' }, 'state must be waiting or handled or skipped or discarded'],
+  ['/rebuilds', { keysChangedSince: { time: '' } }, 'keysChangedSince.time is empty'],
+  ['/replays', { from: { time: '' } }, 'from.time is empty'],
+])('%s says in words what is wrong with %j', async (route, body, says) => {
+  const response = await send(`${await serving()}/api/v1/pipelines/orders${route}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+  });
+  expect(await response.json()).toMatchObject({
+    code: 'ADMIN_REQUEST',
+    problem: `Invalid request: ${says}.`,
+  });
+});
+
 test('olderThan is milliseconds or a duration', async () => {
   const filters: unknown[] = [];
   const record = (filter: unknown): Promise<never[]> => {
@@ -310,7 +334,7 @@ test('olderThan is milliseconds or a duration', async () => {
     return Promise.resolve([]);
   };
   const url = await serving(
-    pipelineThat({ deadLetters: { list: record, retry: record, counts: () => ({}) } }),
+    pipelineThat({ ...NOTHING_HELD, deadLetters: { list: record, retry: record, counts: () => ({}) } }),
   );
   for (const olderThan of ['10m', 600_000]) {
     await (await send(`${url}/api/v1/pipelines/orders/letters?olderThan=${String(olderThan)}`)).text();
@@ -322,7 +346,7 @@ test('olderThan is milliseconds or a duration', async () => {
 test('a list of dead letters is filled from short pages, because the console takes a short one for the end', async () => {
   const list = (_: unknown, { after }: { after: string | null }): Promise<object[]> =>
     Promise.resolve([{ id: String(Number(after) + 1), event: { transaction: {} }, failure: null }]);
-  const url = await serving(pipelineThat({ deadLetters: { list, counts: () => ({}) } }));
+  const url = await serving(pipelineThat({ ...NOTHING_HELD, deadLetters: { list, counts: () => ({}) } }));
   const response = await send(`${url}/api/v1/pipelines/orders/letters?after=4&limit=3`);
   expect(await response.json()).toMatchObject({ letters: [{ id: '5' }, { id: '6' }, { id: '7' }] });
 });

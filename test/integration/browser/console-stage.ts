@@ -43,6 +43,8 @@ export class ConsoleStage implements AsyncDisposable {
   readonly broken = new Set<string>();
   /** Keys whose handler fails for good. */
   readonly refused = new Set<string>();
+  /** Events that are refused for good, by their ids. */
+  readonly refusedIds = new Set<string>();
   /** Keys whose handler does not end before this does. */
   readonly slow = new Map<string, Promise<void>>();
   /** The keys that `onReplayStart` was called for. Only the pipeline `totals` has that hook. */
@@ -134,7 +136,7 @@ export class ConsoleStage implements AsyncDisposable {
     const { replay, attempt } = ctx;
     if (!replay) {
       if (this.isDown) throw new TypeError('fetch failed', { cause: new Error('ECONNREFUSED') });
-      if (this.refused.has(key)) throw new PermanentError(`the carrier refuses ${key}`);
+      if (this.refused.has(key) || this.refusedIds.has(id)) throw new PermanentError(`the carrier refuses ${key}`);
       if (this.broken.has(key)) {
         if (attempt >= 3) ctx.retryAfter(LATER);
         throw new TypeError(`the carrier answered 50${String(attempt)} after ${String(attempt)} s`);

@@ -152,7 +152,7 @@ describe('the console', () => {
       await page.getByLabel(`Select key ${key}`).check();
       await button(page.getByRole('group'), 'Discard all dead letters').click();
       await button(dialog(page), 'Discard').click();
-      await page.getByText(`Discarding all dead letters of ${key}.`).waitFor();
+      await page.getByText(`Discarding 1 dead letter of ${key}.`).waitFor();
     };
     changes.length = 0;
     await discard('dead-3');
@@ -162,7 +162,6 @@ describe('the console', () => {
     await page.getByText('live', { exact: true }).waitFor();
     expect(changes).toEqual([]);
     expect(await stage.letters('dead-3')).toBe(1);
-    await page.getByLabel('Select key dead-3').uncheck();
     await discard('dead-3');
     await page.clock.fastForward(10_000);
     await page.getByText('1 key resumed after the discard.').waitFor();
@@ -339,11 +338,12 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
   });
 });
 
-/** A live list of the routes to which the page has posted. */
+/** A live list of the routes to which the page has posted, other than for a plan. */
 function changesOf(page: Page): string[] {
   const changes: string[] = [];
   page.on('request', (request) => {
-    if (request.method() === 'POST') changes.push(request.url().replace(/.*\/pipelines\/orders\//, ''));
+    if (request.method() === 'POST' && request.postData()?.includes('"dryRun"') !== true)
+      changes.push(request.url().replace(/.*\/pipelines\/orders\//, ''));
   });
   return changes;
 }

@@ -1,13 +1,22 @@
+import type {
+  DiscardedResponse,
+  LetterPlanResponse,
+  RetriedResponse,
+  SkippedResponse,
+} from '@strandline/admin';
 import { download, pipelinePath, post } from '../api/client.ts';
 import { delayAction } from '../state/delayed-action.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
+import { notify } from '../state/notices.ts';
 import { amount } from '../text/numbers.ts';
+import { keyLines, keysText, retriedText, unconfirmedText } from '../text/plans.ts';
 import { visible } from '../text/visible.ts';
-import { runAction, runActionOnEach, operatorField } from './run-action.ts';
+import { askForPlan, runAction, runActionOnEach, operatorField } from './run-action.ts';
 
 /** A dead-letter filter in the API's format. */
 export interface DeadLetterQuery {
   readonly key?: string;
+  readonly keys?: readonly string[];
   readonly group?: string;
   readonly type?: string;
   readonly error?: string;
@@ -16,37 +25,29 @@ export interface DeadLetterQuery {
   readonly all?: true;
 }
 
-/** Releases the keys of the matching dead letters, which then run in order, before newer events. */
-export async function retryDeadLetters(
+const UNDO =
+  'You can undo this for ten seconds. If someone retries or changes these events by then, nothing is done.';
+
+/** Releases the keys of the matching waiting dead letters, which then run in order, before newer events. */
+export async function retryDeadLetters(pipeline: string, query: DeadLetterQuery): Promise<void> {
+  await runAction('Retry', () => send<RetriedResponse>(pipeline, 'retry', query), retriedText);
+}
+
+/** @param confirmed called when the operator has confirmed the plan, as in the actions below */
+export async function retrySkipped(
   pipeline: string,
   query: DeadLetterQuery,
-  keys: number | null,
+  confirmed: () => void,
 ): Promise<void> {
-  await runAction(
-    keys === null ? 'Retry matching' : `Retry ${amount(keys, 'key')}`,
-    () =>
-      post<{ keys: string[] }>(pipelinePath(pipeline, '/letters/retry'), { ...query, ...operatorField() }),
-    ({ keys: released }) =>
-      released.length === 0
-        ? 'No dead letters to retry.'
-        : `${amount(released.length, 'key')} will run again, in order.`,
-  );
+  const plan = await planOf(pipeline, 'retry', { ...query, state: 'skipped' });
+  if (plan === null) return;
+  const title = `Deliver ${amount(plan.skipped, 'skipped event')} out of order`;
+  if (!(await confirm(title, [plan.summary, ...keyLines([plan])], 'Retry'))) return;
+  confirmed();
+  await runAction('Retry', () => send<RetriedResponse>(pipeline, 'retry', { plan }), retriedText);
 }
 
-export async function retryKeys(
-  pipeline: string,
-  keys: readonly string[],
-  only: DeadLetterQuery,
-): Promise<void> {
-  await runActionOnEach(
-    'Retry',
-    keys,
-    (key) => post(pipelinePath(pipeline, '/letters/retry'), { ...only, key, ...operatorField() }),
-    'will run again, in order',
-  );
-}
-
-/** The id of each key's expected first dead letter. If another is first by now, nothing is skipped. */
+/** The id of each key's first listed dead letter. If another is first, nothing is skipped. */
 export type ExpectedHeads = ReadonlyMap<string, string>;
 
 /**
@@ -56,103 +57,95 @@ export type ExpectedHeads = ReadonlyMap<string, string>;
 export async function skipDeadLetters(
   pipeline: string,
   heads: ExpectedHeads,
-  done: () => void,
+  confirmed: () => void,
 ): Promise<void> {
-  const keys = [...heads.keys()];
-  const note = await requestConfirmation({
-    title: `Skip the first dead letter of ${keysText(keys)}`,
-    text: [
-      'The event is marked as skipped without being handled, and the later events of its key run.',
-      'You can undo this for ten seconds.',
-    ],
-    confirm: 'Skip',
-    danger: true,
-    note: false,
-  });
-  if (note === null) return;
+  const plans = new Map<string, LetterPlanResponse>();
+  for (const [key, letter] of heads) {
+    const plan = await planOf(pipeline, 'skip', { key, letter });
+    if (plan === null) return;
+    plans.set(key, plan);
+  }
+  const keys = [...plans.keys()];
+  const text = [
+    `${amount(keys.length, 'event is', 'events are')} marked as skipped without being handled, and the later events of each key run.`,
+    ...keyLines([...plans.values()]),
+    UNDO,
+  ];
+  if (!(await confirm(`Skip the first dead letter of ${keysText(keys)}`, text, 'Skip'))) return;
+  confirmed();
   delayAction(`Skipping the first dead letter of ${keysText(keys)}.`, () => {
     void runActionOnEach(
       'Skip',
       keys,
-      (key) =>
-        post(pipelinePath(pipeline, '/letters/skip'), { key, letter: heads.get(key), ...operatorField() }),
-      'resumed without the first dead letter',
-    ).then(done);
+      (key) => send<SkippedResponse>(pipeline, 'skip', { plan: plans.get(key) }),
+      (results) =>
+        `Skipped the first dead letter of ${amount(results.length, 'key')}.` +
+        unconfirmedText(results.flatMap(({ unconfirmed }) => unconfirmed)),
+    );
   });
 }
 
-/** Discards all dead letters of each key, or those of one group. The request is delayed, as in `skipDeadLetters`. */
+/** Discards the matching dead letters of some keys or of a group. The request is delayed, as in `skipDeadLetters`. */
 export async function discardDeadLetters(
   pipeline: string,
-  keys: readonly string[],
-  group: string | undefined,
-  done: () => void,
+  query: DeadLetterQuery,
+  confirmed: () => void,
 ): Promise<void> {
-  const what = `all dead letters of ${group === undefined ? '' : `group ${visible(group, 80)} in `}${keysText(keys)}`;
-  const note = await requestConfirmation({
-    title: `Discard ${what}`,
-    text: [
-      'These events will not be handled. Each key continues with its next event.',
-      'You can undo this for ten seconds. After that, they are deleted from the table, so export any that you need first.',
-    ],
-    confirm: 'Discard',
-    danger: true,
-    note: false,
-  });
-  if (note === null) return;
-  delayAction(`Discarding ${what}.`, () => {
-    void runActionOnEach(
-      'Discard',
-      keys,
-      (key) => post(pipelinePath(pipeline, '/letters/discard'), { key, group, ...operatorField() }),
-      group === undefined ? 'resumed after the discard' : 'cleared of that group',
-    ).then(done);
-  });
-}
-
-export async function discardGroup(pipeline: string, group: string, done: () => void): Promise<void> {
-  const what = `all dead letters of group ${visible(group, 80)}`;
-  const note = await requestConfirmation({
-    title: `Discard ${what}`,
-    text: [
-      'Its waiting and skipped events, in all keys, will not be handled. Events of other groups stay, also in the same keys.',
-      'You can undo this for ten seconds.',
-    ],
-    confirm: 'Discard',
-    danger: true,
-    note: false,
-  });
-  if (note === null) return;
+  const plan = await planOf(pipeline, 'discard', query);
+  if (plan === null) return;
+  const group = query.group === undefined ? '' : `group ${visible(query.group, 80)} in `;
+  const whose = `${group}${keysText(
+    plan.keys.map(({ key }) => key),
+    plan.keyCount,
+  )}`;
+  const what = `${amount(plan.events, 'dead letter')} of ${whose}`;
+  const text = [
+    plan.summary,
+    ...keyLines([plan]),
+    `${UNDO} Otherwise they are deleted from the table, so export any that you need first.`,
+  ];
+  if (!(await confirm(`Discard ${what}`, text, 'Discard'))) return;
+  confirmed();
   delayAction(`Discarding ${what}.`, () => {
     void runAction(
       'Discard',
-      () =>
-        post<{ discarded: number }>(pipelinePath(pipeline, '/letters/discard'), {
-          group,
-          ...operatorField(),
-        }),
-      ({ discarded }) => `Discarded ${amount(discarded, 'dead letter')}.`,
-    ).then(done);
+      () => send<DiscardedResponse>(pipeline, 'discard', { plan }),
+      ({ discarded, resumed, unconfirmed }) =>
+        `Discarded ${amount(discarded, 'dead letter')} of ${whose}.` +
+        (resumed.length === 0 ? '' : ` ${amount(resumed.length, 'key')} resumed after the discard.`) +
+        unconfirmedText(unconfirmed),
+    );
   });
 }
 
 export async function exportDeadLetters(
   pipeline: string,
-  { state, ...query }: Omit<DeadLetterQuery, 'all'>,
+  query: Omit<DeadLetterQuery, 'all' | 'keys'>,
 ): Promise<void> {
   const name = `${pipeline}-dead-letters.jsonl`;
   await runAction(
     'Export',
-    () =>
-      download(
-        pipelinePath(pipeline, '/letters/export'),
-        { ...query, state: state === 'unresolved' ? undefined : state },
-        name,
-      ),
+    () => download(pipelinePath(pipeline, '/letters/export'), { ...query }, name),
     () => `Exported ${name}, with payloads.`,
   );
 }
 
-function keysText(keys: readonly string[]): string {
-  return keys.length === 1 ? visible(keys[0] ?? '', 80) : amount(keys.length, 'key');
+type Action = LetterPlanResponse['request']['action'];
+
+function send<T>(pipeline: string, action: Action, body: object): Promise<T> {
+  return post<T>(pipelinePath(pipeline, `/letters/${action}`), { ...body, ...operatorField() });
+}
+
+/** Null, after a notice, if there is no plan or nothing in it. */
+async function planOf(pipeline: string, action: Action, body: object): Promise<LetterPlanResponse | null> {
+  const plan = await askForPlan(action, () =>
+    send<{ plan: LetterPlanResponse }>(pipeline, action, { ...body, dryRun: true }),
+  );
+  if (plan?.events !== 0) return plan;
+  notify(plan.summary);
+  return null;
+}
+
+async function confirm(title: string, text: readonly string[], button: string): Promise<boolean> {
+  return (await requestConfirmation({ title, text, confirm: button, danger: true, note: false })) !== null;
 }

@@ -1,7 +1,10 @@
+import type { SkipPlanResponse } from '@strandline/admin';
 import { pipelinePath, post } from '../api/client.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
+import { amount } from '../text/numbers.ts';
+import { eventText } from '../text/plans.ts';
 import { visible } from '../text/visible.ts';
-import { runAction, runActionOnEach, operatorField } from './run-action.ts';
+import { askForPlan, runAction, runActionOnEach, operatorField } from './run-action.ts';
 import { retryDeadLetters } from './dead-letters.ts';
 
 /** A live key and the position of its first event. If another event is first by now, the action does nothing. */
@@ -9,6 +12,11 @@ export interface KeyHead {
   readonly pipeline: string;
   readonly key: string;
   readonly position?: string | undefined;
+}
+
+interface Held {
+  readonly changed: boolean;
+  readonly held: { readonly by: string; readonly at: string };
 }
 
 interface Done {
@@ -30,7 +38,7 @@ export async function retryHeads(pipeline: string, heads: readonly KeyHead[]): P
     'Retry',
     [...positions.keys()],
     (key) => change('retry', { pipeline, key, position: positions.get(key) }),
-    heads.length === 1 ? 'is being retried' : 'are being retried',
+    ({ length }) => `${amount(length, 'key is', 'keys are')} being retried.`,
   );
 }
 
@@ -39,7 +47,7 @@ export async function holdKey({ pipeline, key }: KeyHead): Promise<void> {
     title: `Hold key ${visible(key, 80)}`,
     text: [
       'No handler starts for this key until you release it. Other keys continue.',
-      'Its events stay in memory and keep the offset from advancing. For a long wait, park the key instead.',
+      'Its events wait in order. After about 20 seconds they normally move to the dead-letter table, so that the offset can advance. The key is still held then.',
     ],
     confirm: 'Hold',
     danger: false,
@@ -48,17 +56,22 @@ export async function holdKey({ pipeline, key }: KeyHead): Promise<void> {
   if (note === null) return;
   await runAction(
     `Hold ${visible(key, 80)}`,
-    () => post(pipelinePath(pipeline, '/keys/hold'), { key, ...operatorField(), note }),
-    () => `${visible(key, 80)} is held.`,
-    () => () => void releaseKey({ pipeline, key }),
+    () => post<Held>(pipelinePath(pipeline, '/keys/hold'), { key, ...operatorField(), note }),
+    ({ changed, held }) =>
+      changed
+        ? `${visible(key, 80)} is held.`
+        : `${visible(key, 80)} was already held by ${visible(held.by, 100)}. That hold stays.`,
+    ({ changed, held }) => (changed ? () => void releaseKey({ pipeline, key }, held.at) : null),
   );
 }
 
-export async function releaseKey({ pipeline, key }: KeyHead): Promise<void> {
+/** @param since the time of the hold that is meant. Another one, such as a colleague's, stays. */
+export async function releaseKey({ pipeline, key }: KeyHead, since?: string): Promise<void> {
   await runAction(
     `Release ${visible(key, 80)}`,
-    () => post(pipelinePath(pipeline, '/keys/release'), { key, ...operatorField() }),
-    () => `${visible(key, 80)} is released.`,
+    () =>
+      post<{ changed: boolean }>(pipelinePath(pipeline, '/keys/release'), { key, since, ...operatorField() }),
+    ({ changed }) => `${visible(key, 80)} ${changed ? 'is released' : 'was not held'}.`,
   );
 }
 
@@ -80,16 +93,21 @@ export async function parkHead(head: KeyHead): Promise<void> {
     ({ outcome }) =>
       outcome === 'done'
         ? `${named(head)} is parked.`
-        : `${named(head)} will be parked when its handler returns.`,
-    () => () => void retryDeadLetters(head.pipeline, { key: head.key }, 1),
+        : `${named(head)} will be parked when the dead-letter table answers.`,
+    () => () => void retryDeadLetters(head.pipeline, { key: head.key }),
   );
 }
 
 export async function skipHead(head: KeyHead): Promise<void> {
+  const plan = await askForPlan('skip', () =>
+    change<{ plan: SkipPlanResponse }>('skip', head, { dryRun: true }),
+  );
+  if (plan === null) return;
   const note = await requestConfirmation({
     title: `Skip the first event of ${visible(head.key, 80)}`,
     text: [
-      'This event moves to the dead-letter table unhandled, and the key continues with the next event.',
+      `Key ${named(head)}: ${eventText(plan)}`,
+      'This one event moves to the dead-letter table unhandled, and the key continues with the next event.',
       'You can retry the skipped event later, but it will then run out of order.',
     ],
     confirm: 'Skip',
@@ -99,15 +117,24 @@ export async function skipHead(head: KeyHead): Promise<void> {
   if (note === null) return;
   await runAction(
     `Skip the first event of ${named(head)}`,
-    () => change('skip', head),
-    () => `Skipped the first event of ${named(head)}.`,
+    () => change('skip', head, { plan }),
+    ({ outcome }) =>
+      outcome === 'done'
+        ? `Skipped the first event of ${named(head)}.`
+        : `The first event of ${named(head)} will be skipped when the dead-letter table answers.`,
   );
 }
 
-function change(what: 'retry' | 'park' | 'skip', { pipeline, key, position }: KeyHead): Promise<Done> {
-  return post<Done>(pipelinePath(pipeline, `/keys/${what}`), {
+function change<T = Done>(
+  what: 'retry' | 'park' | 'skip',
+  { pipeline, key, position }: KeyHead,
+  planning: object = {},
+): Promise<T> {
+  return post<T>(pipelinePath(pipeline, `/keys/${what}`), {
     key,
-    ...(position === undefined ? {} : { position }),
+    // The position of a key in the dead-letter table is empty while that table does not answer.
+    ...(position === undefined || position === '' ? {} : { position }),
+    ...planning,
     ...operatorField(),
   });
 }

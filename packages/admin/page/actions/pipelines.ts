@@ -1,6 +1,7 @@
 import { pipelinePath, post } from '../api/client.ts';
 import { requestConfirmation } from '../state/confirmation.ts';
 import { amount } from '../text/numbers.ts';
+import { visible } from '../text/visible.ts';
 import { runAction, operatorField } from './run-action.ts';
 
 export async function pausePipeline(pipeline: string): Promise<void> {
@@ -18,17 +19,25 @@ export async function pausePipeline(pipeline: string): Promise<void> {
   if (note === null) return;
   await runAction(
     `Pause ${pipeline}`,
-    () => post(pipelinePath(pipeline, '/pause'), { ...operatorField(), note }),
-    () => `${pipeline} is paused.`,
-    () => () => void resumePipeline(pipeline),
+    () =>
+      post<{ changed: boolean; paused: { by: string; at: string } }>(pipelinePath(pipeline, '/pause'), {
+        ...operatorField(),
+        note,
+      }),
+    ({ changed, paused }) =>
+      changed
+        ? `${pipeline} is paused.`
+        : `${pipeline} was already paused by ${visible(paused.by, 100)}. That pause stays.`,
+    ({ changed, paused }) => (changed ? () => void resumePipeline(pipeline, paused.at) : null),
   );
 }
 
-export async function resumePipeline(pipeline: string): Promise<void> {
+/** @param since the time of the pause that is meant. Another one, such as a colleague's, stays. */
+export async function resumePipeline(pipeline: string, since?: string): Promise<void> {
   await runAction(
     `Resume ${pipeline}`,
-    () => post(pipelinePath(pipeline, '/resume'), operatorField()),
-    () => `${pipeline} is resumed.`,
+    () => post<{ changed: boolean }>(pipelinePath(pipeline, '/resume'), { since, ...operatorField() }),
+    ({ changed }) => `${pipeline} ${changed ? 'is resumed' : 'was not paused'}.`,
   );
 }
 

@@ -1,7 +1,6 @@
 import { problemFrom } from '../api/problem.ts';
 import { notify, notifyProblem } from '../state/notices.ts';
 import { refreshAll } from '../state/polled.ts';
-import { amount } from '../text/numbers.ts';
 import { visible } from '../text/visible.ts';
 import { by, tokenRequired } from '../browser/settings.ts';
 
@@ -24,29 +23,47 @@ export async function runAction<T>(
     refreshAll();
     return true;
   } catch (error) {
-    const problem = problemFrom(error);
-    if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
-    notifyProblem(`${what} failed.`, problem);
+    failed(what, error);
     return false;
   }
 }
 
+/** Runs a dry run. Returns null, after a notice, if it fails. */
+export function askForPlan<Plan>(
+  action: string,
+  ask: () => Promise<{ readonly plan: Plan }>,
+): Promise<Plan | null> {
+  return ask().then(
+    ({ plan }) => plan,
+    (error: unknown) => {
+      failed(`The plan for the ${action}`, error);
+      refreshAll();
+      return null;
+    },
+  );
+}
+
 /** Runs an action on each key in sequence. A failure is reported and does not stop the remaining keys. */
-export async function runActionOnEach(
+export async function runActionOnEach<T>(
   what: string,
   keys: readonly string[],
-  change: (key: string) => Promise<unknown>,
-  outcome: string,
+  change: (key: string) => Promise<T>,
+  done: (results: readonly T[]) => string,
 ): Promise<void> {
-  let done = 0;
+  const results: T[] = [];
   for (const key of keys) {
     try {
-      await change(key);
-      done += 1;
+      results.push(await change(key));
     } catch (error) {
-      notifyProblem(`${what} ${visible(key, 80)} failed.`, problemFrom(error));
+      failed(`${what} ${visible(key, 80)}`, error);
     }
   }
   refreshAll();
-  if (done > 0) notify(`${amount(done, 'key')} ${outcome}.`);
+  if (results.length > 0) notify(done(results));
+}
+
+function failed(what: string, error: unknown): void {
+  const problem = problemFrom(error);
+  if (problem.code === 'ADMIN_TOKEN') tokenRequired.value = true;
+  notifyProblem(`${what} failed.`, problem);
 }

@@ -89,7 +89,7 @@ export function RetryStoredButton({
     <ChangeButton
       kind="main"
       label={`Retry dead letters: ${visible(name, 60)}`}
-      onPress={() => retryDeadLetters(pipeline, { key: name, state: 'waiting' }, 1)}
+      onPress={() => retryDeadLetters(pipeline, { key: name })}
     >
       Retry dead letters
     </ChangeButton>

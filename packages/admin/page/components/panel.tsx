@@ -41,3 +41,18 @@ export function Facts({
     </dl>
   );
 }
+
+/** Until a request has answered or failed, an empty page would look as if there were nothing to show. */
+export function Loading({
+  data,
+  problem,
+}: {
+  readonly data: unknown;
+  readonly problem: unknown;
+}): JSX.Element | null {
+  return data === null && problem === null ? (
+    <p class="nothing" aria-busy="true">
+      Loading …
+    </p>
+  ) : null;
+}

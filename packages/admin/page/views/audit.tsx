@@ -3,7 +3,7 @@ import type { AuditResponse, PipelineResponse } from '@strandline/admin';
 import { get } from '../api/client.ts';
 import { Badge } from '../components/badge.tsx';
 import { PageTitle } from '../components/page-title.tsx';
-import { EmptyState } from '../components/panel.tsx';
+import { EmptyState, Loading } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
 import { UntrustedText } from '../components/text.tsx';
 import { usePolled } from '../state/polled.ts';
@@ -20,6 +20,7 @@ export function AuditView({ pipeline }: { readonly pipeline: PipelineResponse })
     <>
       <PageTitle title="Audit log" />
       <ProblemBox problem={problem} />
+      <Loading data={data} problem={problem} />
       {data !== null && entries.length === 0 && (
         <EmptyState>No changes have been made through this process since it started.</EmptyState>
       )}

@@ -55,7 +55,12 @@ export function DeadLetterRow({
           <UntrustedText text={`${event.type ?? ''} ${visible(event.id, 40)}`.trim()} />
         </td>
         <td>
-          <StateBadge state={reason} />
+          <StateBadge state={reason} />{' '}
+          {letter.state === 'waiting' ? (
+            letter.held === true && <StateBadge state="held" />
+          ) : (
+            <StateBadge state={letter.state} />
+          )}
         </td>
         <td data-label="Stored" title={clock(parkedAt)}>
           {ago(parkedAt, now.peek())}

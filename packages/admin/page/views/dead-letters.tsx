@@ -3,10 +3,9 @@ import { useEffect, useState } from 'preact/hooks';
 import type { DeadLetterResponse, DeadLetterCountsResponse, PipelineResponse } from '@strandline/admin';
 import {
   discardDeadLetters,
-  discardGroup,
   exportDeadLetters,
-  retryKeys,
   retryDeadLetters,
+  retrySkipped,
   skipDeadLetters,
   type ExpectedHeads,
   type DeadLetterQuery,
@@ -15,7 +14,7 @@ import { get, pipelinePath } from '../api/client.ts';
 import { Button, ChangeButton } from '../components/button.tsx';
 import { Choice, Field } from '../components/field.tsx';
 import { PageTitle } from '../components/page-title.tsx';
-import { EmptyState } from '../components/panel.tsx';
+import { EmptyState, Loading } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
 import { LETTER_STATES, type DeadLetterFilterForm, type Route } from '../routing/route.ts';
 import { replaceRoute } from '../routing/current-route.ts';
@@ -48,18 +47,25 @@ export function DeadLettersView({
     setLimit(PAGE);
   }, [name, about]);
   const query = queryOfFilter(filter);
-  const { data, problem, refresh } = usePolled(`letters ${name} ${about}`, (signal) =>
+  const { data, problem } = usePolled(`letters ${name} ${about}`, (signal) =>
     loadLetters(name, query, limit, signal),
   );
   const letters = data?.letters ?? [];
   const keys = [...new Set(letters.map(({ event }) => event.key))];
   const chosenKeys = keys.filter((key) => chosen.has(key));
+  // A key that has left the list must not come back selected, with dead letters that nobody chose.
+  useEffect(() => {
+    if (chosenKeys.length < chosen.size) choose(new Set(chosenKeys));
+  }, [data]);
+  const { key: _key, ...narrowing } = query;
+  const ofChosen = { ...narrowing, keys: chosenKeys };
+  const heads = headsOf(chosenKeys, letters);
+  const isResolved = filter.state === 'handled' || filter.state === 'discarded';
   const set = (change: Partial<DeadLetterFilterForm>): void => {
     replaceRoute({ ...route, filter: { ...filter, ...change } });
   };
-  const done = (): void => {
+  const clear = (): void => {
     choose(new Set());
-    refresh();
   };
   const toggle = (key: string): void => {
     const next = new Set(chosen);
@@ -78,8 +84,8 @@ export function DeadLettersView({
             {filter.group !== '' && isAll({ ...filter, group: '' }) && (
               <ChangeButton
                 kind="danger"
-                disabled={letters.length === 0}
-                onPress={() => discardGroup(name, filter.group, done)}
+                disabled={letters.length === 0 || isResolved}
+                onPress={() => discardDeadLetters(name, query, clear)}
               >
                 Discard the group’s dead letters
               </ChangeButton>
@@ -87,7 +93,7 @@ export function DeadLettersView({
             {filter.state === 'waiting' && (
               <ChangeButton
                 disabled={letters.length === 0}
-                onPress={() => retryDeadLetters(name, isAll(filter) ? { all: true } : query, null).then(done)}
+                onPress={() => retryDeadLetters(name, query).then(clear)}
               >
                 {isAll(filter) ? 'Retry all' : 'Retry matching'}
               </ChangeButton>
@@ -159,30 +165,37 @@ export function DeadLettersView({
         />
       </form>
       <ProblemBox problem={problem} />
+      <Loading data={data} problem={problem} />
       {chosenKeys.length > 0 && (
         <div class="bulk" role="group" aria-label="Actions for the selected keys">
           <strong>{amount(chosenKeys.length, 'key')} selected</strong>
-          <ChangeButton
-            kind="main"
-            onPress={() =>
-              retryKeys(name, chosenKeys, filter.group === '' ? {} : { group: filter.group }).then(done)
-            }
-          >
-            Retry
-          </ChangeButton>
-          <ChangeButton onPress={() => skipDeadLetters(name, headsOf(chosenKeys, letters), done)}>
+          {filter.state === 'skipped' ? (
+            <ChangeButton onPress={() => retrySkipped(name, ofChosen, clear)}>
+              Retry skipped events
+            </ChangeButton>
+          ) : (
+            <ChangeButton
+              kind="main"
+              disabled={isResolved}
+              onPress={() => retryDeadLetters(name, ofChosen).then(clear)}
+            >
+              Retry
+            </ChangeButton>
+          )}
+          <ChangeButton disabled={heads.size === 0} onPress={() => skipDeadLetters(name, heads, clear)}>
             Skip first dead letter
           </ChangeButton>
-          <ChangeButton kind="danger" onPress={() => discardDeadLetters(name, chosenKeys, query.group, done)}>
+          <ChangeButton
+            kind="danger"
+            disabled={isResolved}
+            onPress={() => discardDeadLetters(name, ofChosen, clear)}
+          >
             Discard all dead letters
           </ChangeButton>
-          <Button
-            onPress={() => {
-              choose(new Set());
-            }}
-          >
-            Clear selection
-          </Button>
+          <Button onPress={clear}>Clear selection</Button>
+          {Object.keys(narrowing).length > 0 && (
+            <span class="dim">A discard takes only those that match the filter.</span>
+          )}
         </div>
       )}
       {data !== null && letters.length === 0 && (
@@ -191,7 +204,9 @@ export function DeadLettersView({
       {letters.length > 0 && (
         <div class="table-box">
           <table class="rows letters">
-            <caption class="unseen">Dead letters, oldest first. Selecting one selects its whole key.</caption>
+            <caption class="unseen">
+              Dead letters, oldest first. Selecting one selects all of its key that match the filter.
+            </caption>
             <thead>
               <tr>
                 <th>
@@ -243,13 +258,13 @@ export function DeadLettersView({
 
 async function loadLetters(
   pipeline: string,
-  query: Omit<DeadLetterQuery, 'all'>,
+  query: Omit<DeadLetterQuery, 'all' | 'keys'>,
   limit: number,
   signal: AbortSignal,
 ): Promise<DeadLetterPage> {
   const load = (state: string | undefined): Promise<DeadLetterPage> =>
     get(pipelinePath(pipeline, '/letters'), { ...query, state, limit }, signal);
-  if (query.state !== 'unresolved') return load(query.state);
+  if (query.state !== undefined) return load(query.state);
   const [waiting, skipped] = await Promise.all([load('waiting'), load('skipped')]);
   const letters = [...waiting.letters, ...skipped.letters].sort((a, b) => Number(a.id) - Number(b.id));
   return { ...waiting, letters: letters.slice(0, limit) };
@@ -266,22 +281,25 @@ function queryOfFilter({
   error,
   state,
   age,
-}: DeadLetterFilterForm): Omit<DeadLetterQuery, 'all'> {
+}: DeadLetterFilterForm): Omit<DeadLetterQuery, 'all' | 'keys'> {
   return {
     ...(key === '' ? {} : { key }),
     ...(group === '' ? {} : { group }),
     ...(type === '' ? {} : { type }),
     ...(error === '' ? {} : { error }),
     ...(age === '' ? {} : { olderThan: Number(age) * 60_000 }),
-    state,
+    ...(state === 'unresolved' ? {} : { state }),
   };
 }
 
 /**
- * Finds the first listed dead letter of each key by sequence number. The list is in storage order, which can differ.
+ * Finds the first listed waiting dead letter of each key by sequence number. The list is in storage order, which can differ.
  */
 function headsOf(keys: readonly string[], letters: readonly DeadLetterResponse[]): ExpectedHeads {
-  const first = (key: string): string =>
-    letters.filter(({ event }) => event.key === key).reduce((a, b) => (a.place <= b.place ? a : b)).id;
-  return new Map(keys.map((key) => [key, first(key)]));
+  const chosen = new Set(keys);
+  const waiting = letters.filter(({ event, state }) => state === 'waiting' && chosen.has(event.key));
+  const heads = new Map<string, string>();
+  for (const { event, id } of waiting.sort((a, b) => a.place - b.place))
+    if (!heads.has(event.key)) heads.set(event.key, id);
+  return heads;
 }

@@ -12,7 +12,7 @@ import { Badge, StateBadge } from '../components/badge.tsx';
 import { Button, ChangeButton } from '../components/button.tsx';
 import { ConcernList } from '../components/concern-list.tsx';
 import { PageTitle } from '../components/page-title.tsx';
-import { Facts, EmptyState, Panel } from '../components/panel.tsx';
+import { EmptyState, Facts, Loading, Panel } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
 import { UntrustedText, KeyText } from '../components/text.tsx';
 import { href } from '../routing/route.ts';
@@ -58,10 +58,12 @@ export function HealthView({ pipeline }: { readonly pipeline: PipelineResponse }
       <Doctor pipeline={name} />
       <Panel title="Offset and log">
         <ProblemBox problem={offset.problem} />
+        <Loading {...offset} />
         {offset.data !== null && <OffsetFacts offset={offset.data.offset} />}
       </Panel>
       <Panel title="Processes">
         <ProblemBox problem={details.problem} />
+        <Loading {...details} />
         {details.data !== null && <Instances data={details.data} />}
       </Panel>
       {details.data !== null && <Controls data={details.data} />}

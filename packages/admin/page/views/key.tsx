@@ -6,7 +6,7 @@ import { StateBadge } from '../components/badge.tsx';
 import { HoldButton, KeyActions, RetryButton, RetryStoredButton } from '../components/key-actions.tsx';
 import { KeyAnswers } from '../components/key-answers.tsx';
 import { PageTitle } from '../components/page-title.tsx';
-import { Facts, Panel } from '../components/panel.tsx';
+import { Facts, Loading, Panel } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
 import { UntrustedText, KeyText } from '../components/text.tsx';
 import { DEFAULT_FILTER, href } from '../routing/route.ts';
@@ -16,7 +16,7 @@ import { amount, count } from '../text/numbers.ts';
 import { ago, clock, due, span } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
 import { Happenings } from './happenings.tsx';
-import { LISTED_LETTERS, Timeline } from './timeline.tsx';
+import { Timeline } from './timeline.tsx';
 
 export function KeyView({
   pipeline,
@@ -28,7 +28,8 @@ export function KeyView({
   const { data, problem } = usePolled(`key ${pipeline.name} ${name}`, (signal) =>
     get<KeyResponse>(pipelinePath(pipeline.name, '/key'), { key: name }, signal),
   );
-  const waits = (data?.letters ?? []).filter(({ state }) => state === 'waiting').length;
+  const waits =
+    data?.waitingLetters ?? (data?.letters ?? []).filter(({ state }) => state === 'waiting').length;
   return (
     <>
       <PageTitle
@@ -38,6 +39,7 @@ export function KeyView({
         <span class="dim">Key</span> <KeyText text={name} whole={name.length <= 400} />
       </PageTitle>
       <ProblemBox problem={problem} />
+      <Loading data={data} problem={problem} />
       {data !== null && <KeyDetails pipeline={pipeline.name} data={data} letters={waits} />}
       {data !== null && <Timeline pipeline={pipeline} data={data} />}
       {data !== null && (
@@ -56,13 +58,15 @@ interface KeyProps {
 }
 
 function Tools({ pipeline, data, letters }: KeyProps): JSX.Element {
-  const { key, strand, held, wait } = data;
+  const { key, strand, held, wait, parked } = data;
+  // The events of a key that has only overflowed wait for its hold or its next attempt, and that button would change neither.
+  const needsNoRetry = parked?.overflowing === true;
   return (
     <>
       {strand === null && wait?.commands?.[0]?.args[0] === 'retry-all' && (
         <RetryButton pipeline={pipeline} name={key} strand={null} />
       )}
-      {letters > 0 && <RetryStoredButton pipeline={pipeline} name={key} />}
+      {letters > 0 && !needsNoRetry && <RetryStoredButton pipeline={pipeline} name={key} />}
       {strand === null ? (
         <HoldButton pipeline={pipeline} name={key} held={held !== null} />
       ) : (
@@ -112,12 +116,7 @@ function KeyDetails({ pipeline, data, letters }: KeyProps): JSX.Element {
               ),
             ],
             ['Queued events', owned ? count(strand?.depth ?? 0) : 'unknown'],
-            [
-              'Waiting dead letters',
-              lettersError === null
-                ? `${count(letters)}${data.letters?.length === LISTED_LETTERS ? ' or more' : ''}`
-                : 'unknown',
-            ],
+            ['Waiting dead letters', lettersError === null ? count(letters) : 'unknown'],
             ...(parked === null
               ? []
               : [

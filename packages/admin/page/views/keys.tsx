@@ -10,7 +10,7 @@ import { Field } from '../components/field.tsx';
 import { AdvisedButton, RETRIABLE } from '../components/key-actions.tsx';
 import { KeyAnswers } from '../components/key-answers.tsx';
 import { PageTitle } from '../components/page-title.tsx';
-import { EmptyState } from '../components/panel.tsx';
+import { EmptyState, Loading } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
 import { KeyText } from '../components/text.tsx';
 import { DEFAULT_FILTER, href, KEY_LISTS, type KeyList, type Route } from '../routing/route.ts';
@@ -112,9 +112,10 @@ export function KeysView({
         />
       </form>
       <ProblemBox problem={problem} />
+      <Loading data={data} problem={problem} />
       {data !== null && (
         <p class="dim" aria-live="polite">
-          {amount(data.live, 'live key')}; {count(strands.length)} shown
+          {amount(data.live, 'key')} with pending events; {count(strands.length)} shown
           {data.next !== null && strands.length >= MAX_ROWS && '. Search to find the rest.'}
         </p>
       )}
@@ -122,7 +123,7 @@ export function KeysView({
         <EmptyState>
           {search === ''
             ? LISTS[list].none
-            : 'No live key matches. Press Enter to look up this exact key’s dead letters and holds.'}
+            : 'No key with pending events matches. Press Enter to look up this exact key’s dead letters and holds.'}
         </EmptyState>
       )}
       {strands.length > 0 && (

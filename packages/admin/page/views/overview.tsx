@@ -124,8 +124,8 @@ function CurrentState({ pipeline }: { readonly pipeline: PipelineResponse }): JS
           ],
           ['Settled, not saved', count(look.unsaved)],
           ['Watermark age', look.watermarkAge === null ? '–' : seconds(look.watermarkAge)],
-          ['Keys in backoff', count(look.backoff)],
-          ['Keys held', count(look.held)],
+          ['Keys in backoff', count(look.backoff + (look.retryingStored ?? 0))],
+          ['Keys held', count(look.held + look.heldReleased)],
           ['Reconnects', count(look.source?.reconnects)],
           ['Offset store', pipeline.offsets],
         ]}

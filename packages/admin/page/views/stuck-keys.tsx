@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import type { StuckKeysResponse } from '@strandline/admin';
-import { retryKeys } from '../actions/dead-letters.ts';
+import { retryDeadLetters } from '../actions/dead-letters.ts';
 import { retryHeads } from '../actions/keys.ts';
 import { get, pipelinePath } from '../api/client.ts';
 import { blockedText } from '../attention/attention.ts';
@@ -83,13 +83,7 @@ function SharedButton({ pipeline, keys }: CauseProps): JSX.Element | null {
     return (
       <ChangeButton
         kind="main"
-        onPress={() =>
-          retryKeys(
-            pipeline,
-            keys.map(({ key }) => key),
-            { state: 'waiting' },
-          )
-        }
+        onPress={() => retryDeadLetters(pipeline, { keys: keys.map(({ key }) => key) })}
       >
         Retry dead letters of {amount(keys.length, 'key')}
       </ChangeButton>

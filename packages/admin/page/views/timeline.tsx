@@ -17,7 +17,7 @@ import { eventsOf, type KeyEvent } from './key-events.ts';
 /** Milliseconds between requests, each of which reads the key's rows from the outbox. */
 const POLL_INTERVAL = 5_000;
 /** The most dead letters that the API lists for a key. */
-export const LISTED_LETTERS = 50;
+const LISTED_LETTERS = 50;
 
 const MISSING = {
   deleted: 'Its outbox row is gone.',
@@ -46,7 +46,7 @@ export function Timeline({
     !history && 'Delivered events are not listed, because the pipeline has no history.',
     recorded?.more === true &&
       `Of the recorded events, the newest ${count(recorded.events.length)} are listed. A replay includes the older ones.`,
-    (strand?.depth ?? 0) > waiting.length && 'Later queued events may be missing.',
+    (strand?.depth ?? 0) - (strand?.stored ?? 0) > waiting.length && 'Later queued events may be missing.',
     (letters?.length ?? 0) >= LISTED_LETTERS && 'Further dead letters may be missing.',
     !owned && 'Events that only the owner has seen are missing.',
   ].filter(Boolean);

@@ -6,6 +6,8 @@ import { addBookmarks } from './bookmarks.js';
 import { addErrorGroups, addKeys } from './keys.js';
 import { addKeyEvents } from './key-events.js';
 import { addDeadLetters } from './dead-letters.js';
+import { invalidRequest } from './invalid-request.js';
+import { addLetterActions } from './letter-actions.js';
 import { type Api, type ApiDependencies, jsonResponses, createRoute, z } from './route-helpers.js';
 import { addPipelines } from './pipelines.js';
 import { isUnexpected, problemOf, type Problem } from './problem.js';
@@ -30,6 +32,7 @@ export function createApi(deps: ApiDependencies, readOnly: boolean): Api {
   addWait(api, deps);
   addErrorGroups(api, deps);
   addDeadLetters(api, deps);
+  addLetterActions(api, deps);
   addBookmarks(api, deps);
   addReplays(api, deps);
   addAudit(api, deps);
@@ -66,20 +69,6 @@ export function routeNotFound(hasApi: boolean): Problem {
     ? 'See /api/v1/openapi.json.'
     : 'To enable the console and API, set STRANDLINE_ADMIN_TOKEN and restart the process.';
   return problemOf(new AdminError('ADMIN_NOT_FOUND', 'No such route.', remedy)).problem;
-}
-
-/** Names the invalid fields and the rules they break, without echoing the values. */
-function invalidRequest(
-  issues: readonly { readonly path: readonly PropertyKey[]; readonly message: string }[],
-): AdminError {
-  const messages = issues
-    .slice(0, 5)
-    .map(({ path, message }) => `${path.map(String).join('.') || 'the body'}: ${message}`);
-  return new AdminError(
-    'ADMIN_REQUEST',
-    `Invalid request: ${messages.join('; ')}.`,
-    'See /api/v1/openapi.json.',
-  );
 }
 
 const auditRoute = createRoute({

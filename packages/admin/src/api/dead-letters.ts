@@ -8,9 +8,9 @@ import {
   type Pipeline,
 } from '@strandline/pipeline';
 import { AdminError } from '../errors.js';
+import { holdsAmong } from './holds.js';
 import { jsonLines } from './json-lines.js';
 import {
-  addChange,
   keyText,
   addRead,
   createRoute,
@@ -27,13 +27,15 @@ import { deadLetterCountsSchema, deadLetterSchema, payloadSchema } from './schem
 const STATES = ['waiting', 'handled', 'skipped', 'discarded'] as const;
 /** About thirty years, in milliseconds. Databases cannot represent much older timestamps. */
 const MAX_AGE = 1e12;
-const ID_PATTERN = /^\d{1,18}$/;
+export const ID_PATTERN = /^\d{1,18}$/;
 
-const age = z.number('must be milliseconds or a duration such as 10m').min(0).max(MAX_AGE);
-const AGE = { description: 'Minimum time since it was stored: milliseconds, or a duration such as 10m' };
+export const age = z.number('must be milliseconds or a duration such as 10m').min(0).max(MAX_AGE);
+export const AGE = {
+  description: 'Minimum time since it was stored: milliseconds, or a duration such as 10m',
+};
 
 const tag = 'letters';
-const filter = {
+export const filter = {
   key: keyText.optional(),
   group: z.string().max(65_536).optional(),
   type: z.string().max(1_024).optional(),
@@ -60,61 +62,6 @@ const letter = {
 export function addDeadLetters(api: Api, deps: ApiDependencies): void {
   addExport(api, deps);
   addReads(api, deps);
-  addChange(api, deps, {
-    path: '/letters/retry',
-    tag,
-    summary: 'Retry the keys of the matching dead letters',
-    action: 'letters.retry',
-    body: {
-      ...filter,
-      olderThan: z
-        .union([age, z.string().transform(millisecondsOf).pipe(age)])
-        .optional()
-        .openapi(AGE),
-      all: z.literal(true).optional(),
-    },
-    response: z.object({ keys: z.array(z.string()) }),
-    description: 'The keys that will be retried',
-    run: async (pipeline, { all, ...criteria }) => {
-      if (all !== true && Object.keys(criteria).length === 0)
-        throw emptyFilter('Send key, group, type, error, state or olderThan, or {"all": true}.');
-      return { keys: await deadLettersOf(pipeline, criteria.group).retry(criteria) };
-    },
-  });
-  addChange(api, deps, {
-    path: '/letters/skip',
-    tag,
-    summary: 'Skip the first dead letter of a key, and release the key',
-    action: 'letters.skip',
-    body: {
-      key: keyText,
-      letter: z.string().regex(ID_PATTERN).optional().openapi({
-        description: 'The expected first dead letter. If another is first by now, nothing is skipped',
-      }),
-    },
-    response: z.object({ skipped: deadLetterSchema.nullable() }),
-    description: 'The skipped dead letter, or null if none was waiting',
-    run: async (pipeline, { key, letter: expected }) => {
-      const skipped = await deadLettersOf(pipeline).skip(key, expected);
-      if (skipped === null && expected !== undefined) throw notFirst();
-      return { skipped: skipped === null ? null : viewOf(pipeline, skipped) };
-    },
-  });
-  addChange(api, deps, {
-    path: '/letters/discard',
-    tag,
-    summary: 'Discard all dead letters of a key, of a group, or of a group in one key',
-    action: 'letters.discard',
-    body: { key: filter.key, group: filter.group },
-    response: z.object({ discarded: z.number() }),
-    description: 'The number discarded',
-    run: async (pipeline, { key, group }) => {
-      const deadLetters = deadLettersOf(pipeline, group);
-      if (group !== undefined) return { discarded: (await deadLetters.discardGroup?.(group, key)) ?? 0 };
-      if (key === undefined) throw emptyFilter('Send key, group or both.');
-      return { discarded: await deadLetters.discard(key) };
-    },
-  });
 }
 
 function addExport(api: Api, deps: ApiDependencies): void {
@@ -156,15 +103,17 @@ function addReads(api: Api, deps: ApiDependencies): void {
     description: 'One page of dead letters',
     run: async (pipeline, { after = null, limit = 100, ...criteria }) => {
       const deadLetters = deadLettersOf(pipeline, criteria.group);
-      const [letters, counts] = await Promise.all([
+      const [letters, counts, { held }] = await Promise.all([
         summariesOf(
           (page) => deadLetters.list(criteria, page),
           { after, limit },
           (one) => viewOf(pipeline, one),
         ),
         deadLetters.counts(),
+        pipeline.control.controls(),
       ]);
-      return { letters, counts };
+      const isHeld = holdsAmong(held);
+      return { letters: letters.map((one) => ({ ...one, held: isHeld(one.event.key) })), counts };
     },
   });
   addRead(api, deps, {
@@ -197,15 +146,10 @@ async function findDeadLetter(pipeline: Pipeline, id: string): Promise<DeadLette
   );
 }
 
-function notFirst(): Error {
-  return new AdminError(
-    'ADMIN_NOT_FOUND',
-    'That dead letter is no longer the first one waiting for its key. Nothing was skipped.',
-    'List the dead letters of the key again, without other filters.',
-  );
-}
-
-function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>, group?: string): DeadLetterClient {
+export function deadLettersOf(
+  { deadLetters }: Pick<Pipeline, 'deadLetters'>,
+  group?: string,
+): DeadLetterClient {
   if (deadLetters !== null && group !== undefined && deadLetters.groupOf === undefined)
     throw new AdminError('ADMIN_REQUEST', 'The pipeline has no groups.', 'Select the dead letters by key.');
   if (deadLetters !== null) return deadLetters;
@@ -216,11 +160,7 @@ function deadLettersOf({ deadLetters }: Pick<Pipeline, 'deadLetters'>, group?: s
   );
 }
 
-function emptyFilter(remedy: string): Error {
-  return new AdminError('ADMIN_REQUEST', 'The request does not select any dead letters.', remedy);
-}
-
-function viewOf(
+export function viewOf(
   { deadLetters }: Pipeline,
   { event, failure, ...rest }: DeadLetter,
 ): z.infer<typeof deadLetterSchema> {

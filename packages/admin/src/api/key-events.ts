@@ -14,6 +14,7 @@ export const keyEventsSchema = z
         committedAt: z.string(),
         transaction: z.string(),
         state: z.enum(['delivered', 'pending', 'parked', 'skipped', 'filtered']),
+        discarded: z.literal(true).optional().describe('A skipped event that can no longer be retried'),
         type: z.string().nullable().optional(),
         group: z.string().optional(),
         row: z

@@ -1,10 +1,13 @@
+import { AdminError } from '../errors.js';
 import { explainerOf, stuckKeysOf, withWaits } from './key-waits.js';
+import { dryRunWithPlan } from './letter-actions.js';
 import {
   addChange,
   keyText,
   addRead,
   note,
   positionText,
+  since,
   z,
   type Api,
   type ApiDependencies,
@@ -28,8 +31,24 @@ const tag = 'keys';
 const INTERVENTIONS = {
   retry: 'Retry the first event of a key now',
   park: 'Park a key: move its events to the dead-letter table',
-  skip: 'Skip the first event of a key: move it to the dead-letter table and continue',
 } as const;
+
+/** The position of the expected first event. If another event is first by now, the command does nothing. */
+const position = positionText.optional();
+const interventionSchema = z.object({
+  key: z.string(),
+  position: z.string(),
+  outcome: z.enum(['done', 'under way']),
+});
+export const skipPlanSchema = z
+  .object({
+    key: keyText,
+    events: z.literal(1),
+    id: z.string(),
+    type: z.string().nullable(),
+    position: positionText,
+  })
+  .openapi('SkipPlan');
 
 export function addKeys(api: Api, deps: ApiDependencies): void {
   addReads(api, deps);
@@ -53,37 +72,60 @@ export function addKeys(api: Api, deps: ApiDependencies): void {
     summary: 'Release a held key',
     action: 'key.release',
     takesAbbreviation: true,
-    body: { key: keyText },
+    body: { key: keyText, since },
     response: z.object({ changed: z.boolean(), was: heldKeySchema.or(controlSchema).nullable() }),
     description: 'The hold that was removed',
-    run: async ({ control }, { key }) => {
-      const { changed, was } = await control.release(key);
+    run: async ({ control }, { key, ...which }) => {
+      const { changed, was } = await control.release(key, which);
       return { changed, was };
     },
   });
-  for (const name of ['retry', 'park', 'skip'] as const) {
+  for (const name of ['retry', 'park'] as const) {
     addChange(api, deps, {
       path: `/keys/${name}`,
       tag,
       summary: INTERVENTIONS[name],
       action: `key.${name}`,
-      body: {
-        key: keyText,
-        /** The position of the expected first event. If another event is first by now, the command does nothing. */
-        position: positionText.optional(),
-      },
-      response: z.object({ key: z.string(), position: z.string(), outcome: z.enum(['done', 'under way']) }),
+      body: { key: keyText, position },
+      response: interventionSchema,
       description: 'The outcome. With position, nothing is done unless that event is still first',
       run: ({ control }, { key, ...which }) => control[name](key, which),
     });
   }
+  addChange(api, deps, {
+    path: '/keys/skip',
+    tag,
+    summary: 'Skip the first event of a key: move it to the dead-letter table and continue',
+    action: 'key.skip',
+    isPlanned: true,
+    about: ({ plan, ...fields }) =>
+      plan === undefined ? fields : { key: plan.key, position: plan.position },
+    body: {
+      key: keyText.optional(),
+      position,
+      dryRun: z.boolean().optional(),
+      plan: skipPlanSchema.optional(),
+    },
+    response: interventionSchema.or(z.object({ plan: skipPlanSchema })),
+    description: 'The outcome, or the plan. With position, nothing is done unless that event is still first',
+    run: async (pipeline, { key: given, dryRun, ...which }) => {
+      const key =
+        given ?? (which.plan && (await pipeline.resolveKey(which.plan.key).catch(() => which.plan?.key)));
+      if (key === undefined)
+        throw new AdminError('ADMIN_REQUEST', 'The request names no key.', 'Send key or plan.');
+      if (dryRun === true && which.plan !== undefined) throw dryRunWithPlan();
+      return dryRun === true
+        ? { plan: await pipeline.control.planSkip(key, which) }
+        : pipeline.control.skip(key, which);
+    },
+  });
 }
 
 function addReads(api: Api, deps: ApiDependencies): void {
   addRead(api, deps, {
     path: '/strands',
     tag,
-    summary: 'List live keys',
+    summary: 'List the keys with pending events, also those that have overflowed',
     query: {
       state: z.enum(STATES).optional(),
       sort: z.enum(SORTS).optional(),

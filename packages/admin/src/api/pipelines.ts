@@ -12,6 +12,7 @@ import {
   createRoute,
   addRead,
   note,
+  since,
   z,
   type Api,
   type ApiDependencies,
@@ -183,11 +184,11 @@ export function addPipelines(api: Api, deps: ApiDependencies, readOnly: boolean)
     tag,
     summary: 'Resume the pipeline',
     action: 'pipeline.resume',
-    body: {},
+    body: { since },
     response: z.object({ changed: z.boolean(), was: controlSchema.nullable() }),
     description: 'The pause that was removed',
-    run: async ({ control }) => {
-      const { changed, was } = await control.resume();
+    run: async ({ control }, which) => {
+      const { changed, was } = await control.resume(which);
       return { changed, was };
     },
   });

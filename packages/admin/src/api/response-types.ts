@@ -1,6 +1,8 @@
 import type { z } from '@hono/zod-openapi';
 import type { InstanceDetails, QUESTIONS } from '@strandline/pipeline';
 import type { keyEventsSchema } from './key-events.js';
+import type { skipPlanSchema } from './keys.js';
+import type { discardedSchema, letterPlanSchema, retriedSchema, skippedSchema } from './letter-actions.js';
 import type { pipelineDetailsSchema } from './pipelines.js';
 import type { problemSchema } from './problem.js';
 import type {
@@ -41,6 +43,11 @@ export type KeyEventsResponse = z.infer<typeof keyEventsSchema>;
 export type PayloadResponse = z.infer<typeof payloadSchema>;
 export type DeadLetterResponse = z.infer<typeof deadLetterSchema>;
 export type DeadLetterCountsResponse = z.infer<typeof deadLetterCountsSchema>;
+export type LetterPlanResponse = z.infer<typeof letterPlanSchema>;
+export type RetriedResponse = z.infer<typeof retriedSchema>;
+export type SkippedResponse = z.infer<typeof skippedSchema>;
+export type DiscardedResponse = z.infer<typeof discardedSchema>;
+export type SkipPlanResponse = z.infer<typeof skipPlanSchema>;
 export type BookmarkResponse = z.infer<typeof bookmarkSchema>;
 export type ReplayResponse = z.infer<typeof replaySchema>;
 export type FindingResponse = z.infer<typeof findingSchema>;

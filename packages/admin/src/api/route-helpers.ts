@@ -32,6 +32,11 @@ export type Api = OpenAPIHono;
 /** The operator's name, which is recorded with the action. It is not verified. */
 const by = z.string().min(1).max(100).optional();
 export const note = z.string().max(500).optional();
+export const since = z
+  .string()
+  .max(100)
+  .optional()
+  .describe('The at of the pause or hold that is meant. Another one stays');
 export const keyText = z.string().min(1).max(65_536);
 export const positionText = z.string().min(1).max(65_536);
 const NO_FIELDS = {};
@@ -82,6 +87,10 @@ interface ChangeRoute<Body extends z.ZodRawShape, T extends z.ZodType> extends R
   readonly body: Body;
   /** `run` understands an abbreviated key itself, even one that this process cannot resolve. */
   readonly takesAbbreviation?: true;
+  /** With `dryRun`, the route only returns a plan. */
+  readonly isPlanned?: true;
+  /** What the audit log records of the request. By default, all of it. */
+  readonly about?: (input: Input<Body>) => Readonly<Record<string, unknown>>;
   /** @param by the operator's name */
   readonly run: (pipeline: Pipeline, input: Input<Body>, by: string) => Promise<DeepReadonly<z.infer<T>>>;
 }
@@ -120,9 +129,18 @@ export function addChange<T extends z.ZodType, Body extends z.ZodRawShape>(
   add(api, createRoute({ ...common(route), method: 'post', request }), async (context) => {
     const pipeline = pipelineNamed(deps, (validated(context, 'param') as PipelineParams).pipeline);
     const { by: operator, ...input } = defined(validated(context, 'json') as { by?: string });
-    const done = audited(deps, context, { action, pipeline, by: operator, about: input }, async (name) =>
-      run(pipeline, (takesAbbreviation ? input : await withFullKey(pipeline, input)) as Input<Body>, name),
-    );
+    const act = async (name: string): Promise<unknown> =>
+      run(pipeline, (takesAbbreviation ? input : await withFullKey(pipeline, input)) as Input<Body>, name);
+    // The audit log lists changes, and would show a plan as if it had been carried out.
+    const done =
+      route.isPlanned === true && 'dryRun' in input && input.dryRun === true
+        ? act(operator ?? '')
+        : audited(
+            deps,
+            context,
+            { action, pipeline, by: operator, about: route.about?.(input as Input<Body>) ?? input },
+            act,
+          );
     return withShortKeys(await withTimeout(CHANGE_TIMEOUT, done), input);
   });
 }

@@ -175,6 +175,7 @@ export const strandSchema = z
     state: text,
     held: z.boolean(),
     depth: number,
+    stored: number.optional().describe('Those of its events that are in the dead-letter table'),
     head: z.object({ id: text, type: text.nullable(), position: text, committedAt: text }),
     age: number,
     attempts: number,
@@ -253,6 +254,7 @@ export const keySchema = z
         }),
       )
       .nullable(),
+    waitingLetters: number.nullable().optional().describe('All of them, of which letters may list only some'),
     lettersError: errorSchema.nullable(),
     happenings: z.array(
       z.object({
@@ -300,6 +302,7 @@ export const deadLetterSchema = z
     state: text,
     reason: text,
     parkedAt: text,
+    held: z.boolean().optional().describe('In a list: its key is held'),
     event: z.object({
       id: text,
       key: text,

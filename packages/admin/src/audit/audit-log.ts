@@ -21,6 +21,7 @@ export interface AuditEntry {
 const MAX_ENTRIES = 1_000;
 /** Strings are truncated in memory: a field may have 65,536 characters, which is too much for 1,000 entries. */
 const MAX_STRING_LENGTH = 1_024;
+const MAX_ITEMS = 100;
 
 /** Writes each requested change to the process log, and keeps the most recent ones in memory. */
 export class AuditLog {
@@ -44,11 +45,12 @@ export class AuditLog {
   }
 }
 
-/** Truncates the strings in a request's arguments. The API accepts no deep or large values other than strings. */
+/** Truncates the strings and lists in a request's arguments. The API accepts no other large values. */
 function shortened(value: unknown): unknown {
   if (typeof value === 'string')
     return value.length <= MAX_STRING_LENGTH ? value : `${value.slice(0, MAX_STRING_LENGTH)}…`;
   if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.slice(0, MAX_ITEMS).map(shortened);
   return Object.fromEntries(
     Object.entries(value).map(([name, one]) => [
       name,

@@ -159,7 +159,7 @@ describe('retry, skip and discard', () => {
   test('retry with a filter needs no confirmation, and prints the keys and counts', async () => {
     const { at, client, wrote } = clientWith(LETTERS);
     await retry(at, { error: 'Timeout', olderThan: 60_000, state: 'waiting' });
-    expect(client.asked).toEqual([['retry', { error: 'Timeout', olderThan: 60_000, state: 'waiting' }]]);
+    expect(client.asked).toEqual([['retry', { error: 'Timeout', olderThan: 60_000 }]]);
     expect(wrote.stdout).toBe(`4 keys released: a, b, b\\u001b[2J, c\n${LINE}`);
   });
 
@@ -181,7 +181,33 @@ describe('retry, skip and discard', () => {
     await skip(at, { key: 'a', yes: true, json: true });
     expect(answer()).toMatchObject({ pipeline: 'orders', counts, skipped: { id: '1', event: 'e1' } });
     await discard(at, { key: 'a', yes: true, json: true });
-    expect(answer()).toEqual({ pipeline: 'orders', counts, discarded: 3 });
+    expect(answer()).toMatchObject({
+      counts,
+      discarded: 3,
+      plan: { events: 3, keys: [{ key: 'a' }] },
+      unconfirmed: [],
+    });
+  });
+
+  test('a retry of skipped events says that they come out of order', async () => {
+    const { at, wrote } = clientWith(LETTERS);
+    await retry(at, { key: 'b', state: 'skipped' });
+    expect(wrote.stdout).toContain(
+      '  key b: 1 skipped\n1 key released: b\n1 skipped event will be delivered out of order.',
+    );
+  });
+
+  test('a discard exits with 5 if an event may still have been delivered', async () => {
+    const { at, client, wrote } = clientWith(LETTERS);
+    client.running = ['a'];
+    expect(await discard(at, { key: 'a', yes: true })).toBe(5);
+    expect(wrote.stderr).toContain('may still have reached the handler');
+  });
+
+  test('on a terminal, the plan comes before the question', async () => {
+    const { at, wrote } = clientWith(LETTERS, 'yes\n');
+    await discard(at, { key: 'a' });
+    expect(wrote.stderr).toMatch(/^The plan has 3 events\.\n {2}key a: 3 waiting\n.*Discard these/s);
   });
 
   test('skip and discard fail for a key without dead letters', async () => {
@@ -191,10 +217,15 @@ describe('retry, skip and discard', () => {
   });
 });
 
-const CONFIRMED_ACTIONS: readonly (readonly [string, (at: DeadLetterContext) => Promise<void>, unknown])[] = [
+const CONFIRMED_ACTIONS: readonly (readonly [
+  string,
+  (at: DeadLetterContext) => Promise<unknown>,
+  unknown,
+])[] = [
   ['everything to retry', (at) => retry(at, {}), ['retry', {}]],
-  ['a key to skip', (at) => skip(at, { key: 'a' }), ['skip', 'a']],
-  ['a key to discard', (at) => discard(at, { key: 'a' }), ['discard', 'a']],
+  ['a key to skip', (at) => skip(at, { key: 'a' }), ['skip', 'a', 'shown']],
+  ['skipped events to deliver', (at) => retry(at, { key: 'b', state: 'skipped' }), ['retry', 'b', 'shown']],
+  ['a key to discard', (at) => discard(at, { key: 'a' }), ['discard', 'a', 'shown']],
 ];
 
 describe.each(CONFIRMED_ACTIONS)('on a terminal, %s', (_, command, done) => {

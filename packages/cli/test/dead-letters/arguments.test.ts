@@ -7,8 +7,12 @@ import { tempFolder } from '../temp-folder.js';
 const client = (name: string): string => `{
   name: '${name}', start() {}, stop: async () => {}, status() {}, erase() {}, finished: Promise.resolve(),
   resolveKey: async (key) => key,
+  control: { controls: async () => ({ held: [] }) },
   deadLetters: {
-    list: async () => [], show: async () => null, skip: async () => null, discard: async () => 0,
+    list: async () => [], show: async () => null, 
+    carryOut: async (request) => ({
+      plan: { keys: [] }, events: 0, skipped: null, released: ['${name} ' + JSON.stringify(request)],
+    }),
     waitingKeys: async () => [],
     counts: async () => ({ keys: 0, waiting: 0, skipped: 0 }),
     retry: async (filter) => ['${name} ' + JSON.stringify(filter)],
@@ -59,7 +63,9 @@ describe('the arguments of dead-letters', () => {
     const { exitCode, stdout } = await deadLetters('one.mjs', 'retry', '--json', ...all);
     expect(exitCode).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({
-      released: ['orders {"key":"-a b","type":"paid","error":"","olderThan":600000,"state":"skipped"}'],
+      released: [
+        'orders {"action":"retry","key":"-a b","type":"paid","error":"","olderThan":600000,"state":"skipped"}',
+      ],
     });
     expect((await deadLetters('one.mjs', 'retry', '--yes')).stdout).toContain('orders {}');
   });

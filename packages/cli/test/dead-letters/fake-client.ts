@@ -6,7 +6,13 @@ import {
   type DeadLetterFilter,
   type DeadLetterState,
 } from '@strandline/core';
-import type { DeadLetterPageOptions, DeadLetterClient } from '@strandline/pipeline';
+import type {
+  DeadLetterPageOptions,
+  DeadLetterClient,
+  DeadLetterPlan,
+  DeadLetterReport,
+  DeadLetterRequest,
+} from '@strandline/pipeline';
 import { PassThrough } from 'node:stream';
 import type { DeadLetterContext } from '../../src/commands/dead-letters/options.js';
 
@@ -61,6 +67,8 @@ function failed(first: number, last: number, error: FailedAttempts['error']): Fa
 /** An in-memory client that returns pages of two dead letters and records every change. */
 class FakeClient implements DeadLetterClient {
   readonly asked: unknown[] = [];
+  /** The keys whose delivery does not stop. */
+  running: string[] = [];
 
   constructor(readonly letters: DeadLetter[]) {}
 
@@ -103,14 +111,34 @@ class FakeClient implements DeadLetterClient {
     return Promise.resolve([...new Set(this.letters.map(({ event }) => event.key))]);
   }
 
-  skip(key: string): Promise<DeadLetter | null> {
-    this.asked.push(['skip', key]);
-    return Promise.resolve(this.letters.find(({ event }) => event.key === key) ?? null);
+  plan(request: DeadLetterRequest): Promise<DeadLetterPlan> {
+    const { action, key = 'b' } = request;
+    const ofKey = this.letters.filter(({ event }) => event.key === key).length;
+    const events = action === 'skip' ? Math.min(1, ofKey) : ofKey;
+    const skipped = action === 'retry' ? events : 0;
+    return Promise.resolve({
+      request,
+      summary: `The plan has ${String(events)} events.`,
+      keys: [{ key, waiting: events - skipped, skipped }],
+      ...{ keyCount: 1, events, skipped, outOfOrder: skipped > 0, first: null },
+      ...{ plannedAt: '', through: '9', digest: 'shown' },
+    });
   }
 
-  discard(key: string): Promise<number> {
-    this.asked.push(['discard', key]);
-    return Promise.resolve(this.letters.filter(({ event }) => event.key === key).length);
+  async carryOut(given: DeadLetterPlan | DeadLetterRequest): Promise<DeadLetterReport> {
+    const plan = 'request' in given ? given : await this.plan(given);
+    const { action, key = 'b' } = plan.request;
+    this.asked.push([action, key, ...('request' in given ? [given.digest] : [])]);
+    const skipped = this.letters.find(({ event }) => event.key === key) ?? null;
+    return { plan, events: plan.events, released: [key], skipped, unconfirmed: this.running };
+  }
+
+  skip(): Promise<never> {
+    return Promise.reject(new Error('The commands act through carryOut.'));
+  }
+
+  discard(): Promise<never> {
+    return this.skip();
   }
 
   migrate(): Promise<null> {
@@ -147,6 +175,12 @@ export function clientWith(letters: DeadLetter[], typed?: string): FakeClientWit
     return stream;
   };
   const streams = { stdin, stdout: output('stdout'), stderr: output('stderr') };
-  const at: DeadLetterContext = { pipeline: 'orders', client, streams, explain: () => Promise.resolve('') };
+  const at: DeadLetterContext = {
+    pipeline: 'orders',
+    client,
+    streams,
+    explain: () => Promise.resolve(''),
+    heldAmong: () => Promise.resolve([]),
+  };
   return { at, client, wrote };
 }

@@ -1,3 +1,4 @@
+import { isSameKey } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import {
   withPipeline,
@@ -10,6 +11,7 @@ import {
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { CliError } from '../../errors.js';
 import { explainKeys } from '../../inspect/explain-keys.js';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { exportLetters, type ExportOptions } from './export.js';
 import { list, type ListOptions } from './list.js';
 import { withFilter, withState, type DeadLetterContext } from './options.js';
@@ -22,10 +24,14 @@ These commands need only access to the dead-letter table; the pipeline may be ru
 picks up released keys within parking.poll (default 1 s). Only show and export print payloads.
 list and show also say why each key waits, whether it resumes by itself, and what to do.
 
+skip, discard and retry --state skipped show a plan with the keys and the number of events, and then carry out exactly that.
+They never touch an event that came later, and refuse with PLAN_CHANGED if someone has acted on the key meanwhile.
+
 Exit codes:
   0    success
-  1    failed, not found or not confirmed
+  1    failed, not found or not confirmed, or the plan no longer holds
   2    invalid arguments or config
+  5    a skipped or discarded event may still have reached the handler
 `;
 
 export function addDeadLetters(program: Command, runner: CommandRunner): void {
@@ -35,7 +41,7 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .addHelpText('after', HELP);
   const run = <Options extends PipelineFlags & { readonly key?: string; readonly group?: string }>(
     options: Options,
-    command: (context: DeadLetterContext, options: Options) => Promise<void>,
+    command: (context: DeadLetterContext, options: Options) => Promise<ExitCode> | Promise<void>,
     confirms?: string,
   ): Promise<void> =>
     runner.run(
@@ -49,7 +55,12 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
             'Select the dead letters with --key.',
           );
         const explain = explainKeys(pipeline);
-        await command({ ...context, explain }, await withFullKey(pipeline, options));
+        const heldAmong = async (keys: readonly string[]): Promise<string[]> => {
+          const { held } = await pipeline.control.controls();
+          return keys.filter((key) => held.some((one) => isSameKey(one.key, key)));
+        };
+        const full = await withFullKey(pipeline, options);
+        return (await command({ ...context, explain, heldAmong }, full)) ?? exitCodes.stopped;
       },
     );
 
@@ -67,9 +78,12 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .action((id: string, options: PipelineFlags) => run(options, (context) => show(context, id, options)));
 
   withYes(withFilter(withJson(withPipeline(group.command('retry')))))
-    .description('retry the matching keys: their dead letters run in order, before newer events')
+    .description('retry the matching keys: their waiting dead letters run in order, before newer events')
     .addOption(
-      new Option('--state <state>', 'only dead letters in this state').choices(['waiting', 'skipped']),
+      new Option('--state <state>', 'waiting, or skipped to deliver skipped events out of order').choices([
+        'waiting',
+        'skipped',
+      ]),
     )
     .action((options: RetryFlags) =>
       run(options, retry, isEverything(options) ? 'Retrying all dead letters' : undefined),
@@ -80,10 +94,11 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .requiredOption('-k, --key <key>', 'the event key')
     .action((options: KeyOptions) => run(options, skip, 'Skipping a dead letter'));
 
-  withYes(withJson(withPipeline(group.command('discard'))))
-    .description('discard all waiting and skipped dead letters of a key or a group')
-    .option('-k, --key <key>', 'the event key')
-    .option('--group <name>', 'only events of this group, in all keys or in that of --key')
+  withYes(withFilter(withJson(withPipeline(group.command('discard')))))
+    .description('discard the matching waiting and skipped dead letters of a key or a group')
+    .addOption(
+      new Option('--state <state>', 'only dead letters in this state').choices(['waiting', 'skipped']),
+    )
     .action((options: DiscardOptions, command: Command) => {
       if ((options.key ?? options.group) === undefined)
         command.error("error: required option '-k, --key <key>' not specified, nor '--group <name>'");

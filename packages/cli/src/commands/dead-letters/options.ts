@@ -5,7 +5,11 @@ import { parseDuration } from '../../command-kit/options.js';
 import type { CommandContext } from '../../command-kit/runner.js';
 import type { ExplainKeys } from '../../inspect/explain-keys.js';
 
-export type DeadLetterContext = CommandContext<DeadLetterClient> & { readonly explain: ExplainKeys };
+export type DeadLetterContext = CommandContext<DeadLetterClient> & {
+  readonly explain: ExplainKeys;
+  /** Those of the keys that an operator holds. */
+  readonly heldAmong: (keys: readonly string[]) => Promise<readonly string[]>;
+};
 
 export interface FilterOptions {
   readonly key?: string;

@@ -1,12 +1,13 @@
 import { advise, strandline } from '@strandline/core';
-import { shortKey } from '@strandline/pipeline';
-import { confirm } from '../../command-kit/confirm.js';
+import { shortKey, type DeadLetterReport } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
 import type { PipelineFlags } from '../../command-kit/options.js';
 import { written } from '../../output/streams.js';
-import { amount, json, printable } from '../../output/text.js';
+import { amount, commandHint, json, printable } from '../../output/text.js';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { countsLine, letterSummary } from './letter-record.js';
-import type { DeadLetterContext } from './options.js';
+import { filterOf, type DeadLetterContext, type FilterOptions } from './options.js';
+import { planAndAct, planRecord, planText } from './planned.js';
 
 export interface KeyOptions extends PipelineFlags {
   readonly key: string;
@@ -14,30 +15,22 @@ export interface KeyOptions extends PipelineFlags {
 }
 
 /** It has a key, a group or both. */
-export interface DiscardOptions extends Partial<KeyOptions> {
-  readonly group?: string;
+export interface DiscardOptions extends PipelineFlags, FilterOptions {
+  readonly state?: 'waiting' | 'skipped';
+  readonly yes?: true;
 }
 
-export async function skip(
-  { pipeline, client, streams }: DeadLetterContext,
-  options: KeyOptions,
-): Promise<void> {
+export async function skip(context: DeadLetterContext, options: KeyOptions): Promise<ExitCode> {
   const { key, yes } = options;
-  await confirm(
-    `Skip the first waiting dead letter of key ${shortKey(key)}, and release the key?`,
-    yes,
-    streams,
+  const report = await planAndAct(
+    context,
+    { action: 'skip', key },
+    yes ? null : 'Skip it, and release the key?',
   );
-  const skipped = await client.skip(key);
+  const { skipped } = report;
   if (skipped === null) throw noDeadLetter(`key ${shortKey(key)}`);
-  const counts = await client.counts();
-  await written(
-    streams.stdout,
-    options.json === true
-      ? json({ pipeline, counts, skipped: letterSummary(skipped) })
-      : `Skipped dead letter ${skipped.id} (event ${printable(skipped.event.id)}) and released key ` +
-          `${printable(shortKey(key))}.\n${countsLine(pipeline, counts)}`,
-  );
+  const text = `Skipped dead letter ${skipped.id} (event ${printable(skipped.event.id)}) and released key ${printable(shortKey(key))}.`;
+  return answer(context, options, report, { skipped: letterSummary(skipped) }, text);
 }
 
 function noDeadLetter(subject: string): CliError {
@@ -48,27 +41,47 @@ function noDeadLetter(subject: string): CliError {
   );
 }
 
-export async function discard(
-  { pipeline, client, streams }: DeadLetterContext,
-  options: DiscardOptions,
-): Promise<void> {
-  const { key, group, yes } = options;
+export async function discard(context: DeadLetterContext, options: DiscardOptions): Promise<ExitCode> {
+  const { key, group, state, yes } = options;
   const subject = Object.entries({ group, key })
     .flatMap(([kind, name]) => (name === undefined ? [] : `${kind} ${printable(shortKey(name))}`))
     .join(' in ');
-  await confirm(
-    `Discard all waiting and skipped dead letters of ${subject}? This cannot be undone.`,
-    yes,
-    streams,
+  const report = await planAndAct(
+    context,
+    { action: 'discard', ...filterOf(options), ...(state && { state }) },
+    yes ? null : `Discard these dead letters of ${subject}? This cannot be undone.`,
   );
-  const discarded =
-    (await (group === undefined ? client.discard(key ?? '') : client.discardGroup?.(group, key))) ?? 0;
+  const { events: discarded, plan } = report;
   if (discarded === 0) throw noDeadLetter(subject);
+  const others =
+    discarded === plan.events
+      ? ''
+      : ` The other ${String(plan.events - discarded)} of the plan had been delivered or changed by then.`;
+  const text = `Discarded ${amount(discarded, 'dead letter')} of ${subject}.${others}`;
+  return answer(context, options, report, { discarded }, text);
+}
+
+async function answer(
+  { pipeline, client, streams }: DeadLetterContext,
+  options: PipelineFlags & { readonly yes?: true },
+  { plan, unconfirmed: keys }: DeadLetterReport,
+  fields: object,
+  text: string,
+): Promise<ExitCode> {
   const counts = await client.counts();
+  const unconfirmed = keys.map((key) => shortKey(key));
   await written(
     streams.stdout,
     options.json === true
-      ? json({ pipeline, counts, discarded })
-      : `Discarded ${amount(discarded, 'dead letter')} of ${subject}.\n${countsLine(pipeline, counts)}`,
+      ? json({ pipeline, counts, ...fields, plan: planRecord(plan), unconfirmed })
+      : `${options.yes ? planText(plan) : ''}${text}\n${countsLine(pipeline, counts)}`,
   );
+  const [first] = unconfirmed;
+  if (first === undefined) return exitCodes.stopped;
+  await written(
+    streams.stderr,
+    `The delivery of ${amount(unconfirmed.length, 'key')} did not stop in time, so some of these events may still have reached ` +
+      `the handler. They then count as delivered: see ${printable(commandHint(pipeline, 'history', `--key=${first}`))}.\n`,
+  );
+  return exitCodes.unknown;
 }

@@ -165,15 +165,18 @@ function lagText({ lag, log, ...report }: StatusReport): string {
 function workOf(details: InstanceDetails): (readonly [string, string])[] {
   const { source, paused, suspecting, settledBefore, watermarkAge, rates, oldest } = details;
   const { running, stuck, backoff, exhausted, halted, held, strands } = details;
+  // A key that has overflowed is failing or held all the same.
+  const { retryingStored = 0, heldReleased } = details;
+  const stored = retryingStored + heldReleased;
   const waiting = Math.max(0, strands - running - stuck - backoff - exhausted - halted - held);
   const counts = [
-    `${amount(details.unsettled, 'event')} of ${amount(strands, 'key')}`,
+    `${amount(details.unsettled, 'event')} of ${amount(strands, 'key')}${stored === 0 ? '' : ` in memory, and ${amount(stored, 'key')} in the dead-letter table`}`,
     `${amount(running + stuck, 'key')} in flight${stuck === 0 ? '' : ` (${String(stuck)} stuck)`}`,
     `${String(waiting)} waiting`,
-    `${String(backoff)} retrying`,
+    `${String(backoff + retryingStored)} retrying`,
     ...(exhausted === 0 ? [] : [`${String(exhausted)} out of attempts`]),
     ...(halted === 0 ? [] : [`${String(halted)} halted`]),
-    ...(held === 0 ? [] : [`${String(held)} held`]),
+    ...(held + heldReleased === 0 ? [] : [`${String(held + heldReleased)} held`]),
   ];
   return [
     ['log', source === null ? UNKNOWN : sourceText(source)],
