@@ -9,7 +9,8 @@ import {
 } from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
 import { asFormerRun } from './replay/former-runs.js';
-import { apartFrom, noteOf, type HoldNote, type ReplayHost } from './replay/holds/hold-store.js';
+import { apartFrom, type ReplayHost } from './replay/holds/hold-store.js';
+import { noteOf, type HoldNote } from './replay/request/hold-note.js';
 import { LiveHold } from './replay/holds/live-hold.js';
 import { InboxReplay } from './replay/inbox/inbox-replay.js';
 import type { OpenWork } from './replay/work/open-work.js';
@@ -22,7 +23,7 @@ import {
   type ReplayOptions,
   type ReplayRequest,
 } from './replay/request/options.js';
-import { termsOf, underPlan } from './replay/request/plan.js';
+import { termsOf, underPlan } from './replay/request/plan-terms.js';
 import { refuseRepeats, refuseUncleared } from './replay/request/refusals.js';
 import { withPlannedRows } from './replay/reading/planned-rows.js';
 import { ReplayRecovery } from './replay/recovery.js';
@@ -31,7 +32,7 @@ import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
 import { notesOf } from './replay/work/start-hook.js';
 import { Tally } from './replay/report/tally.js';
-import { holdsOf, unfinishedRange } from './replay/unfinished.js';
+import { holdsOf, unfinishedRange } from './replay/reading/unfinished.js';
 import type { OpenedUnits, UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */

@@ -29,7 +29,7 @@ import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
 import { LAST_REPAIR, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
-import { release } from './replay/unfinished.js';
+import { release } from './replay/reading/unfinished.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
 import { HistoryRecorder } from './history/recorder.js';
 import { Pruning } from './prune/pruning.js';

@@ -118,12 +118,7 @@ const schema = z
     onReplayStart: functionSchema.optional(),
     onMistake: z.enum(['warn', 'fail']).default('fail'),
     // `init` has written this into configs, also into `strandline.yaml`.
-    onPartialReplay: z
-      .literal(
-        'refuse',
-        'is gone, because a replay never calls onReplayStart. Remove it, and use strandline rebuild to clear keys',
-      )
-      .optional(),
+    onPartialReplay: z.literal('refuse', 'is gone, because only a rebuild clears keys. Remove it').optional(),
     history: historySchema.optional(),
     startFrom: startFromSchema.optional(),
     onGap: z.enum(['stop', 'repair']).default('stop'),

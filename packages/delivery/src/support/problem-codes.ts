@@ -176,7 +176,7 @@ export const PROBLEMS = {
   ],
   KEYS_HALF_REBUILT: [
     'warning',
-    'A rebuild may have cleared keys that it has not finished, because it was abandoned or `onReplayStart` failed.',
+    'A rebuild may have cleared keys that it has not finished, because it was abandoned or failed while it cleared them.',
     advise`Rebuild them. To find them, see ${KEYS_LIST}`,
   ],
   CATCHING_UP: [

@@ -12,7 +12,7 @@ import type { EventSelection } from '../replay/reading/log-slice.js';
 import { sieved, type OpenReplayRequest } from '../replay/reading/open-replay.js';
 import { announceHolds, keysHeldIn } from '../replay/holds/operator-holds.js';
 import { obeysHolds } from '../replay/request/options.js';
-import { clearsKeys } from '../replay/request/plan.js';
+import { clearsKeys } from '../replay/request/plan-terms.js';
 import type { ReplayRange } from '../replay/request/range.js';
 import { RefusedEvents } from '../replay/handover/refused-events.js';
 import { ReplayStream } from '../replay/reading/replay-stream.js';

@@ -68,7 +68,7 @@ export class KeyRanges {
     const until = timeline.state.head;
     refuseDuringRepair(timeline, after, until);
     const outbox = !isOrigin || fromTable ? await openOutbox(this.#replay) : null;
-    if (fromTable && outbox === null) throw noTable();
+    if (fromTable && outbox === null && mode === 'replay') throw noTable();
     try {
       const range = {
         after,

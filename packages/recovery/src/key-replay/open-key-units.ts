@@ -2,11 +2,12 @@ import { PipelineError } from '@strandline/delivery';
 import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
-import { inSnapshotError } from '../replay/report/incomplete.js';
+import { inSnapshotError, neverRan } from '../replay/report/incomplete.js';
 import { takesHolds } from '../replay/request/options.js';
-import { planChanged, type ReplayPlan } from '../replay/request/plan.js';
+import type { ReplayPlan } from '../replay/request/plan.js';
+import { planChanged } from '../replay/request/plan-terms.js';
 import { tableStart } from '../replay/reading/recorded-log.js';
-import { keysLeftHeld } from '../replay/unfinished.js';
+import { keysLeftHeld } from '../replay/reading/unfinished.js';
 import type { OpenedUnits, UnitsRequest } from '../replay/unit-loop.js';
 import { KeyRanges } from './key-ranges.js';
 import { KeyUnits } from './key-units.js';
@@ -96,12 +97,4 @@ function keepTo(shown: ReplayPlan, plan: KeyPlan, held: ReadonlySet<string>): vo
     // A held key may be half rebuilt. Its group keeps it held if it is still incomplete.
     if (!held.has(key)) plan.leaveOut(key, reason);
   }
-}
-
-function neverRan(pipeline: string): Error {
-  return new PipelineError(
-    'REPLAY_INCOMPLETE',
-    `The pipeline ${pipeline} has not recorded a history yet.`,
-    'Start it with history first.',
-  );
 }

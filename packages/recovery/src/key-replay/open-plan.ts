@@ -5,7 +5,7 @@ import { Omissions } from '../replay/report/incomplete.js';
 import type { OpenReplayRequest } from '../replay/reading/open-replay.js';
 import type { LogTarget } from '../replay/request/options.js';
 import { savedRange } from '../replay/request/range.js';
-import { unfinishedError } from '../replay/unfinished.js';
+import { unfinishedError } from '../replay/reading/unfinished.js';
 import { startIn, tableStart } from '../replay/reading/recorded-log.js';
 import type { FirstPosition } from '../replay/reading/replay-start.js';
 import { resolveRange } from '../replay/reading/requested-range.js';

@@ -1,5 +1,5 @@
 import type { PipelineConfig } from '@strandline/delivery';
-import type { HoldNote } from './holds/hold-store.js';
+import type { HoldNote } from './request/hold-note.js';
 import { isPartial, type ReplayRequest } from './request/options.js';
 
 /**

@@ -7,14 +7,8 @@ import {
   replayHolds,
   type ReplayHold,
 } from '@strandline/delivery';
-import {
-  editHolds,
-  heartbeats,
-  noteOf,
-  withNote,
-  type HoldNote,
-  type ReplayHost,
-} from './holds/hold-store.js';
+import { editHolds, heartbeats, type ReplayHost } from './holds/hold-store.js';
+import { noteOf, withNote, type HoldNote } from './request/hold-note.js';
 import type { ReplayOptions } from './request/options.js';
 
 /** Milliseconds between checks. */

@@ -9,13 +9,13 @@ import { forgetOffset } from './reading/open-replay.js';
 import type { OpenedWork } from './work/open-work.js';
 import { announceHolds, keysHeldIn } from './holds/operator-holds.js';
 import { obeysHolds, takesHolds } from './request/options.js';
-import { clearsKeys } from './request/plan.js';
+import { clearsKeys } from './request/plan-terms.js';
 import { savedRange } from './request/range.js';
 import { RefusedEvents } from './handover/refused-events.js';
 import type { ReplayWork } from './report/replay.js';
 import { callStartHook } from './work/start-hook.js';
 import { Tally } from './report/tally.js';
-import { keysLeftHeld } from './unfinished.js';
+import { keysLeftHeld } from './reading/unfinished.js';
 import type { OpenedUnits, Unit, Units, UnitsRequest } from './unit-loop.js';
 
 /**

@@ -1,21 +1,7 @@
 import type { HeldKey } from '@strandline/core';
 import { describe, expect, test } from 'vitest';
 import { beginTurn, joinQueue, type Holder } from '../../src/replay/holds/hold-queue.js';
-import { noteOf } from '../../src/replay/holds/hold-store.js';
-import { clearsKeys, isRebuild, modeOf } from '../../src/replay/request/mode.js';
-
-test.each([
-  ['no hook', false, false, false, 'resend', false, false],
-  ['no hook, one type', false, true, false, 'resend', false, false],
-  ['a hook, from a bookmark', true, true, false, 'partial clear', true, false],
-  ['a hook, from earliest', true, false, false, 'rebuild', true, true],
-  ["from a bookmark, with onPartialReplay: 'refuse'", true, true, true, 'strict resend', false, false],
-  ['strandline rebuild', true, false, true, 'strict rebuild', true, true],
-  ['a killed rebuild whose owner has no hook', false, false, true, 'strict resend', false, false],
-])('the mode of a replay: %s', (_, hasHook, isPartial, isStrict, ...expected) => {
-  const mode = modeOf({ hasHook, isPartial, isStrict });
-  expect([mode, clearsKeys(mode), isRebuild(mode)]).toEqual(expected);
-});
+import { noteOf } from '../../src/replay/request/hold-note.js';
 
 const by = (process: string): string => `replay process ${process}`;
 
@@ -29,7 +15,7 @@ function entry(name: string, process: string, note: object = {}): HeldKey {
 function holder(request: Partial<Holder['request']> = {}): Holder {
   return {
     by: by('me'),
-    request: { name: 'mine', mode: 'strict rebuild', isLive: true, handlerName: '', ...request },
+    request: { name: 'mine', mode: 'rebuild', isLive: true, handlerName: '', ...request },
     entries: new Map([['k', entry('mine:k', 'me')]]),
   };
 }
@@ -80,14 +66,14 @@ describe('beginning a turn', () => {
 
   test.each([
     {
-      story: 'a strict rebuild spoils those of its key, and itself until a clean stop',
+      story: 'a rebuild spoils those of its key, and itself until a clean stop',
       own: placed,
       spoiled: [me, me, undefined],
     },
     {
-      story: 'a lenient one can resume after a crash',
+      story: 'a partial replay of 0.7.0 that clears can resume after a crash',
       own: placed,
-      request: { mode: 'rebuild' as const },
+      request: { mode: 'replay' as const },
       spoiled: [undefined, me, undefined],
     },
     { story: 'an overtaken one must open its range again', own: overtaken, spoiled: by('a') },

@@ -114,6 +114,7 @@ class MemoryLog implements MemorySource {
       identity: this.#identity,
       head,
       earliest: '0',
+      isWhole: true,
       retainedBytes: null,
       bytesBehind: () => null,
       eventsBehind: (position) => compare(head, position),

@@ -1,6 +1,6 @@
 import type { HeldKey } from '@strandline/core';
 import { replayHoldOf, replayHolds, type ReplayHold } from '@strandline/delivery';
-import { noteOf, withNote, withNotes } from './hold-store.js';
+import { noteOf, withNote, withNotes } from '../request/hold-note.js';
 import type { ReplayRequest } from '../request/options.js';
 
 /*

@@ -1,7 +1,7 @@
 import type { HeldKey } from '@strandline/core';
 import { hashedKey, replayHolds, type Session } from '@strandline/delivery';
 import { z } from 'zod';
-import { noteOf } from './hold-store.js';
+import { noteOf } from '../request/hold-note.js';
 
 /*
  * Storing a hold does not stop live events at once. The owner may be another process, which has yet to read the hold,

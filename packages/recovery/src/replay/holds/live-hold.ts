@@ -23,15 +23,8 @@ import {
   type InstanceReporter,
 } from '@strandline/delivery';
 import { beginTurn, inheritsKeys, joinQueue, type Holder } from './hold-queue.js';
-import {
-  editHolds,
-  heartbeatOf,
-  heartbeats,
-  noteOf,
-  noteText,
-  withNote,
-  type ReplayHost,
-} from './hold-store.js';
+import { editHolds, heartbeatOf, heartbeats, type ReplayHost } from './hold-store.js';
+import { noteOf, noteText, withNote } from '../request/hold-note.js';
 import { LiveHandlers } from './live-handlers.js';
 import type { ReplayRequest } from '../request/options.js';
 import { storedMode } from '../request/range.js';

@@ -28,11 +28,17 @@ import { Restorer } from '../../history/restore.js';
 import { withCorrections } from './corrected-log.js';
 import type { EventSelection } from './log-slice.js';
 import { endOf, invalidRange, resolveRange, withSameInstants } from './requested-range.js';
-import { adviseRestart, inSnapshotError, noTable, partialRebuildError } from '../report/incomplete.js';
+import {
+  adviseRestart,
+  inSnapshotError,
+  neverRan,
+  noTable,
+  partialRebuildError,
+} from '../report/incomplete.js';
 import type { ReplayRequest } from '../request/options.js';
-import { clearsKeys } from '../request/plan.js';
+import { clearsKeys } from '../request/plan-terms.js';
 import { savedRange, storedMode, withoutRange, withRange, type ReplayRange } from '../request/range.js';
-import { unfinishedError } from '../unfinished.js';
+import { unfinishedError } from './unfinished.js';
 import { RecordedLog, type OpenedRange, type RangeRequest } from './recorded-log.js';
 import { timelinePosition } from './replay-start.js';
 import { checkTarget, startOf, withTakenAt } from '../request/targets.js';
@@ -114,7 +120,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const recorded = await RecordedLog.of(config, opening, state);
   if (recorded === null) {
     if (asked.from === 'earliest' || 'time' in asked.from) await refuseDuringSnapshot(config);
-    if (request.fromTable) throw noTable();
+    if (request.fromTable) throw request.mode === 'rebuild' ? neverRan(config.name) : noTable();
     await checkTarget(asked.to, state, config, opening);
   }
   const end = await endOf(asked, state, recorded);

@@ -51,7 +51,8 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
   const fromTable = row !== null;
   const needsTable = fromTable || (!isOrigin && key !== undefined);
   const outbox = needsTable ? await source.outbox(opening) : null;
-  if (fromTable && outbox === null) throw noTable();
+  // A rebuild asks for the table unprompted. Without one, the history alone must have all events.
+  if (fromTable && outbox === null && mode === 'replay') throw noTable();
   let older: OlderEvents | undefined;
   const close = (): Promise<unknown> => Promise.all([outbox?.close(), older?.rows?.join.close()]);
   try {

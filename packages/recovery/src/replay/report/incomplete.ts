@@ -209,3 +209,11 @@ export function noTable(): Error {
     "Leave it out. To deliver a whole table without a history, start a new pipeline with start: 'snapshot'.",
   );
 }
+
+export function neverRan(pipeline: string): Error {
+  return new PipelineError(
+    'REPLAY_INCOMPLETE',
+    `The pipeline ${pipeline} has not recorded a history yet.`,
+    'Start it with history first.',
+  );
+}

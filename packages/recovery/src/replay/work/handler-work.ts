@@ -25,7 +25,7 @@ import type { Handover } from '../handover/handover.js';
 import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js';
 import { OperatorHolds } from '../holds/operator-holds.js';
 import { obeysHolds } from '../request/options.js';
-import { clearsKeys } from '../request/plan.js';
+import { clearsKeys } from '../request/plan-terms.js';
 import { savedRange, storedMode } from '../request/range.js';
 import { hiddenInboxError } from '../request/refusals.js';
 import type { ReplayStream } from '../reading/replay-stream.js';

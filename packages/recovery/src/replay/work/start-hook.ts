@@ -1,7 +1,7 @@
 import { PipelineError, type PipelineConfig, type ReplayStart } from '@strandline/delivery';
 import { markHalfRebuilt } from '../holds/half-rebuilt.js';
 import type { ReplayRequest } from '../request/options.js';
-import { clearsKeys } from '../request/plan.js';
+import { clearsKeys } from '../request/plan-terms.js';
 import type { ReplayWarning } from '../report/replay-warning.js';
 
 type Call = Pick<ReplayStart, 'from' | 'to' | 'complete' | 'key' | 'signal' | 'log'>;

@@ -9,15 +9,15 @@ import {
   type ReplayHold,
 } from '@strandline/delivery';
 import { z } from 'zod';
-import { listsOf } from '../history/notes.js';
-import { unpin } from '../history/pin.js';
-import { PagedList } from '../ledger/ledger.js';
-import { KEY_FINDINGS, KEY_PLAN } from '../ledger/records.js';
-import { noteOf } from './holds/hold-store.js';
-import { releaseOf } from './report/advice.js';
-import { commandLineOf, NAMED_KEYS, replayCommand, type CommandLine } from './request/command.js';
-import type { ReplayRequest } from './request/options.js';
-import { isReplayOffset, savedRange, type ReplayRange } from './request/range.js';
+import { listsOf } from '../../history/notes.js';
+import { unpin } from '../../history/pin.js';
+import { PagedList } from '../../ledger/ledger.js';
+import { KEY_FINDINGS, KEY_PLAN } from '../../ledger/records.js';
+import { noteOf } from '../request/hold-note.js';
+import { releaseOf } from '../report/advice.js';
+import { commandLineOf, NAMED_KEYS, replayCommand, type CommandLine } from '../request/command.js';
+import type { ReplayRequest } from '../request/options.js';
+import { isReplayOffset, savedRange, type ReplayRange } from '../request/range.js';
 
 /*
  * A name has at most one unfinished run, which consists of a saved offset, perhaps a list of keys, and holds. A request with that
