@@ -81,7 +81,8 @@ async function refusalOf(args: readonly string[]): Promise<string | null> {
   const invocation = { program: 'strandline', config: 'a.ts', dotenv: devNull, hasSeveral: true } as const;
   const [flagged] = pasteable(strandline(...args), 'orders', invocation).commands ?? [];
   try {
-    for (const one of [args, flagged?.args ?? []]) await program.parseAsync(one, { from: 'user' });
+    // A parser remembers the flags that it has seen, and would take those of the next command for repeated ones.
+    for (const one of [args, flagged?.args ?? []]) await (await parser()).parseAsync(one, { from: 'user' });
     return null;
   } catch (error) {
     return (error as Error).message;

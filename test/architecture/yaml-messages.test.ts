@@ -22,7 +22,7 @@ const NOT_SHOWN = [
   /^'a function'$/,
   /(url|headers|password) function|Correct the function|subject is a function|receivers in webhook\(/,
   // The config has a hook, or a handler of the user's.
-  /onReplayStart (failed|runs all|clears\.|delete)|(called|load returns|config has no|config's) onReplayStart|has no onReplayStart, so|Add onReplayStart/,
+  /onReplayStart (failed|has failed|clears\.|delete)|(load returns|config has|config's) onReplayStart|has no onReplayStart, so|Add onReplayStart/,
   /A config module must/,
 ];
 

@@ -53,9 +53,8 @@ export async function optionsWithDefaults(
     if (given === undefined) throw new Error(`${pipeline.name} does not tell its options.`);
     const options = parts.withDefaults(given);
     const { deadLetters: store } = options;
-    const { handlerTimeout, onMistake, onPartialReplay, onUndeliverable, history } =
-      parts.parseOptions(options);
-    const implied = { handlerTimeout, onMistake, onPartialReplay, onUndeliverable, history };
+    const { handlerTimeout, onMistake, onUndeliverable, history } = parts.parseOptions(options);
+    const implied = { handlerTimeout, onMistake, onUndeliverable, history };
     const plain = {
       ...implied,
       ...given,

@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { CODE } from '../../../test/integration/shared/code-in-messages.js';
 import { loadYaml } from '../src/config/yaml/load-yaml.js';
@@ -88,6 +90,11 @@ test.each([
   );
 });
 
+test('a config in which init has written onPartialReplay still loads', () => {
+  expect(errorOf({ ...BASE, onPartialReplay: 'refuse' })).toBe('');
+  expect(errorOf({ ...BASE, onPartialReplay: 'warn' })).toContain('is gone');
+});
+
 test.each([
   ['clearsOnRebuild', { clearsOnRebuild: true }],
   ['handle.clearsOnRebuild', { handle: { ...BASE.handle, clearsOnRebuild: true } }],
@@ -100,16 +107,20 @@ test.each([
 test.each(Object.entries({ ...BASE.handle, ...RELAYS }))(
   '%s needs clearsOnRebuild for a rebuild',
   async (name, options) => {
+    await using database = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+    await once(database, 'listening');
+    const address = `127.0.0.1:${String((database.address() as AddressInfo).port)}`;
+    const source = { postgres: { url: `postgres://a@${address}/a`, outbox: OUTBOX } };
     const refusalOf = async (more: Fields): Promise<unknown> => {
-      const text = JSON.stringify({ ...BASE, handle: { [name]: { ...options, ...more } } });
+      const text = JSON.stringify({ ...BASE, source, handle: { [name]: { ...options, ...more } } });
       await using pipeline = loadYaml('a.yaml', undefined, { text, variable: () => '', overrides: {} })[0];
       return await pipeline?.rebuild({}).catch((error: unknown) => (error as Error).message);
     };
     const refusal = await refusalOf({});
     expect(refusal).toContain('add clearsOnRebuild: true');
     expect(refusal).not.toMatch(CODE);
-    // It gets as far as the database, which does not exist.
-    expect(await refusalOf({ clearsOnRebuild: true })).toContain('postgres://127.0.0.1');
+    // It gets as far as the database, which ends every connection.
+    expect(await refusalOf({ clearsOnRebuild: true })).toContain(`Postgres at ${address}`);
   },
 );
 

@@ -65,7 +65,7 @@ test.each<[string, (own: ReturnType<typeof recorder>) => object]>([
 test.each([
   [true, ['start']],
   [false, ['first request', 'second request']],
-])('the replays of a pipeline that is started (%s) run in %j', async (isStarted, stores) => {
+])('the rebuilds of a pipeline that is started (%s) run in %j', async (isStarted, stores) => {
   const { seen, enter } = recorder();
   const common = {
     name: 'orders',
@@ -81,10 +81,7 @@ test.each([
   });
   if (isStarted) await tenant.run('start', () => pipeline.start());
   for (const request of ['first request', 'second request'])
-    await tenant.run(
-      request,
-      async () => (await pipeline.replay({ from: 'earliest', handler: 'other' })).finished,
-    );
+    await tenant.run(request, async () => (await pipeline.rebuild({ handler: 'other' })).finished);
   expect(seen.length).toBeGreaterThan(80);
   expect([...new Set(seen)]).toEqual(stores);
 });

@@ -13,9 +13,8 @@ const OPTIONS = { url: 'http://127.0.0.1/', secret: null };
 const declared = () => webhook({ ...OPTIONS, clearsOnRebuild: true });
 const own = (): void => undefined;
 
-/** These pipelines have no history, which a rebuild asks for only once it knows that something clears the keys. */
-const ACCEPTED = 'needs the history';
-const REFUSED = 'To send all events again without clearing';
+const ACCEPTED = 'completed';
+const REFUSED = 'To send the events again without clearing';
 
 test.each<[string, object, string | undefined, string]>([
   [
@@ -56,5 +55,9 @@ test.each<[string, object, string | undefined, string]>([
     offsets: memoryOffsets(),
     ...(options as Pick<PipelineOptions, 'handle'>),
   });
-  await expect(pipeline.rebuild(handler === undefined ? {} : { handler })).rejects.toThrow(message);
+  const outcome = await pipeline.rebuild(handler === undefined ? {} : { handler }).then(
+    async ({ finished }) => (await finished).state,
+    (error: unknown) => String(error),
+  );
+  expect(outcome).toContain(message);
 });

@@ -53,7 +53,7 @@ test('a start loads once, and the clean-up follows the last call', async () => {
   await pipeline.start();
   await vi.waitUntil(() => pipeline.totals().settled === 2);
   await (
-    await pipeline.replay({ from: 'earliest', handler: 'other', key: 'b' })
+    await pipeline.rebuild({ handler: 'other', key: 'b' })
   ).finished;
   expect(pipeline.diagnose().map(({ check }) => check)).not.toContain('pipeline-load');
   await Promise.all([pipeline.stop(), pipeline.stop()]);
@@ -61,21 +61,22 @@ test('a start loads once, and the clean-up follows the last call', async () => {
   expect(service.load).toHaveBeenCalledOnce();
 });
 
-test('a replay loads the hook before it decides whether to clear', async () => {
-  const service = new Service();
-  await using pipeline = define(service.load);
-  await expect(pipeline.replay({ from: 'earliest', type: 'x' })).rejects.toMatchObject({
-    code: 'REPLAY_INCOMPLETE',
-  });
-});
+test.each([false, true])(
+  'a replay loads the hook before it decides whether to refuse (dry run: %s)',
+  async (dryRun) => {
+    const service = new Service();
+    await using pipeline = define(service.load);
+    await expect(pipeline.replay({ from: 'earliest', type: 'x', dryRun })).rejects.toMatchObject({
+      code: 'REPLAY_INCOMPLETE',
+    });
+  },
+);
 
 test('nothing else loads, and doctor says what it has left out', async () => {
   const service = new Service();
   const pipeline = define(service.load);
   await pipeline.bookmark('today');
   await pipeline.control.pause();
-  const dryRun = await pipeline.replay({ from: 'earliest', handler: 'other', dryRun: true });
-  expect(await dryRun.finished).toMatchObject({ events: 2 });
   expect(pipeline.diagnose()).toContainEqual(
     expect.objectContaining({ check: 'pipeline-load', result: 'warn' }),
   );
@@ -84,7 +85,7 @@ test('nothing else loads, and doctor says what it has left out', async () => {
   expect(service.load).not.toHaveBeenCalled();
 });
 
-test('a failed load fails the start with its cause, and a later replay tries again', async () => {
+test('a failed load fails the start with its cause, and a later rebuild tries again', async () => {
   const service = new Service();
   const cause = new Error('SHOP_URL is not set');
   service.load.mockRejectedValueOnce(cause).mockRejectedValueOnce(cause);
@@ -96,8 +97,8 @@ test('a failed load fails the start with its cause, and a later replay tries aga
   });
   expect(started.totals().settled).toBe(0);
   await using pipeline = define(service.load);
-  await expect(pipeline.replay({ from: 'earliest' })).rejects.toMatchObject({ code: 'PIPELINE_LOAD' });
-  expect(await (await pipeline.replay({ from: 'earliest' })).finished).toMatchObject({ events: 2 });
+  await expect(pipeline.rebuild({})).rejects.toMatchObject({ code: 'PIPELINE_LOAD' });
+  expect(await (await pipeline.rebuild({})).finished).toMatchObject({ events: 2 });
 });
 
 test.each([

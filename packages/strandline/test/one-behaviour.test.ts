@@ -14,17 +14,19 @@ describe.each([
   ['postgres', () => postgres({ url: POSTGRES, outbox })],
   ['mysql', () => mysql({ url: 'mysql://app@127.0.0.1/shop', outbox })],
 ])('on %s', (_, source) => {
-  test.each([{}, { defaults: '0.7' } as const])('a minimal config with %j has every protection', (more) => {
-    expect(configure({ ...minimal, source: source(), ...more })).toMatchObject({
-      history: { retention: 7 * 86_400_000, payloads: false },
-      environment: { isStoreImplied: true },
-      handlerTimeout: 60_000,
-      onFailure: 'park',
-      onUndeliverable: 'park',
-      onPartialReplay: 'refuse',
-      onMistake: 'fail',
-    });
-  });
+  test.each([{}, { defaults: '0.7' } as const, { onPartialReplay: 'refuse' } as object])(
+    'a minimal config with %j has every protection',
+    (more) => {
+      expect(configure({ ...minimal, source: source(), ...more })).toMatchObject({
+        history: { retention: 7 * 86_400_000, payloads: false },
+        environment: { isStoreImplied: true },
+        handlerTimeout: 60_000,
+        onFailure: 'park',
+        onUndeliverable: 'park',
+        onMistake: 'fail',
+      });
+    },
+  );
 
   test("a user's own store that keeps no history is accepted without one", () => {
     const own = overlay(deadLetters({ postgres: { url: POSTGRES } }), { history: undefined } as object);
@@ -69,7 +71,6 @@ test('memorySource() runs without a SQL store, and with the other defaults', () 
   expect(config.deadLetters).toBeUndefined();
   expect(config).toMatchObject({
     handlerTimeout: 60_000,
-    onPartialReplay: 'refuse',
     onUndeliverable: 'stop',
   });
 });

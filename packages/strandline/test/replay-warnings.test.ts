@@ -18,6 +18,7 @@ import {
   type Logger,
   type Pipeline,
   type PipelineOptions,
+  type RebuildOptions,
   type ReplayOptions,
   type ReplaySummary,
 } from 'strandline';
@@ -72,6 +73,10 @@ class Shop {
   async replay(options: Partial<ReplayOptions> = {}): Promise<ReplaySummary> {
     return (await this.pipeline.replay({ from: 'earliest', ...options })).finished;
   }
+
+  async rebuild(options: RebuildOptions = {}): Promise<ReplaySummary> {
+    return (await this.pipeline.rebuild(options)).finished;
+  }
 }
 
 describe('events that are written in a replay', () => {
@@ -125,7 +130,7 @@ describe('events that are written in a replay', () => {
       await outbox.insertEvents(EXECUTOR, []);
     };
     const shop = await Shop.after({ handle, onReplayStart: write });
-    const replayed = shop.replay({ key: 'a' });
+    const replayed = shop.rebuild({ key: 'a' });
     await begun.promise;
     await write();
     await shop.deliver({ key: 'b' });
@@ -220,6 +225,6 @@ describe('a replay to a destination that has had live events', () => {
     expect((await shop.replay()).warnings).toBeUndefined();
     expect((await shop.replay({ handler: 'other' })).warnings).toBeUndefined();
     const cleared = await Shop.after({ handle: webhook(await receiver()), onReplayStart: () => undefined });
-    expect((await cleared.replay()).warnings).toBeUndefined();
+    expect((await cleared.rebuild()).warnings).toBeUndefined();
   });
 });

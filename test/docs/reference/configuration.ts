@@ -85,7 +85,7 @@ const SECTIONS: readonly Section[] = [
       ],
       Failures: ['retry', 'onFailure', 'breaker', 'deadLetters', 'parking', 'onUndeliverable', 'onMistake'],
       'Speed and memory': ['batch', 'threads', 'window', 'maxPerKey', 'overflow', 'commitInterval'],
-      Replays: ['history', 'handlers', 'onPartialReplay', 'startFrom'],
+      Replays: ['history', 'handlers', 'startFrom'],
       'Logs and shutdown': ['log', 'logKeys', 'drainTimeout'],
       Obsolete: ['defaults'],
     },

@@ -33,7 +33,7 @@ Several entries refer to two procedures:
 `;
 
 const HEADINGS = {
-  Pipeline: /^(PIPELINE_|OWNERSHIP_|HISTORY_|INVARIANT)/,
+  Pipeline: /^(PIPELINE_|PLAN_|OWNERSHIP_|HISTORY_|INVARIANT)/,
   Handlers: /^(EVENT|HANDLER|THREAD)_/,
   'Replay and verify': /^(REPLAY|VERIFY)_/,
   'Postgres source': /^PG_/,

@@ -15,7 +15,7 @@ describe.each(releases('defaults'))('defaults of release %s', (release) => {
     const parts = { library, loadConfig, internalsOf, parseOptions, withDefaults };
     const expected = Object.entries(options).map(([name, one]) => [
       name,
-      { ...(one as object), defaults: undefined },
+      { ...(one as object), defaults: undefined, onPartialReplay: undefined },
     ]);
     expect(await optionsWithDefaults(parts, configs)).toEqual(Object.fromEntries(expected));
   });

@@ -3,13 +3,15 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { parseFrom, parseTo, type ReplayCommandOptions } from '../../src/commands/replay/options.js';
 import { progressText, timeText } from '../../src/commands/replay/progress.js';
 import { rebuild, replay } from '../../src/commands/replay/replay.js';
-import { keptStreams, ReplayedPipeline, SUMMARY } from './scripted-replay.js';
+import { keptStreams, PLAN, ReplayedPipeline, SUMMARY } from './scripted-replay.js';
 
 const never = new AbortController().signal;
 const all: ReplayCommandOptions = { from: parseFrom('earliest'), yes: true };
+const SHOWN =
+  'Plan:\nclear        nothing\ndeliver      1200 events, to the live handler\nkeys         all\nlive events  wait until it has finished\n';
 
 describe('strandline replay', () => {
-  test('passes only the given options to the pipeline', async () => {
+  test('passes only the given options and the plan to the pipeline', async () => {
     const pipeline = new ReplayedPipeline();
     const typed: ReplayCommandOptions = {
       from: parseFrom('deploy-42'),
@@ -33,6 +35,7 @@ describe('strandline replay', () => {
       handler: 'rebuild',
       as: 'again',
       restart: true,
+      plan: PLAN,
     });
     expect(() => parseFrom('now')).toThrow('must start before now');
     expect(() => parseTo('earliest')).toThrow('must end after earliest');
@@ -48,11 +51,11 @@ describe('strandline replay', () => {
     await pipeline.started;
     await pipeline.stop();
     await done;
-    expect(pipeline.asked).toEqual({ from: 'earliest', to: 'now', ...asked });
+    expect(pipeline.asked).toEqual({ from: 'earliest', to: 'now', ...asked, plan: PLAN });
     expect(wrote.stderr).toContain(key.map((one) => `--key=${one}`).join(' '));
   });
 
-  test('prints a summary on stdout', async () => {
+  test('prints the plan on stderr, and a summary on stdout', async () => {
     const pipeline = new ReplayedPipeline();
     const { streams, wrote } = keptStreams();
     const done = replay(pipeline.asPipeline, all, streams, never);
@@ -62,17 +65,15 @@ describe('strandline replay', () => {
     expect(wrote.stdout).toBe(
       'orders-replay: completed: 1200 events of 3 keys handled; 1 retry; 4 s, 310 events/s\nafter  16/A:0\nup to  16/B:0\n',
     );
-    expect(wrote.stderr).toBe('');
+    expect(wrote.stderr).toBe(SHOWN);
   });
 
   test('with --dry-run prints the most frequent keys and types, and needs no confirmation', async () => {
     const pipeline = new ReplayedPipeline();
-    pipeline.summary = { ...SUMMARY, dryRun: true, skipped: 7 };
+    pipeline.summary = { ...SUMMARY, skipped: 7 };
     const { streams, wrote } = keptStreams();
-    const done = replay(pipeline.asPipeline, { from: all.from, dryRun: true }, streams, never);
-    await pipeline.started;
-    pipeline.completes();
-    await done;
+    await replay(pipeline.asPipeline, { from: all.from, dryRun: true }, streams, never);
+    expect([pipeline.asked, wrote.stdout]).toEqual([null, expect.stringContaining(SHOWN)]);
     expect(wrote.stdout).toContain('1200 events of 3 keys would be handled; 7 filtered out; 4 s');
     expect(wrote.stdout).toContain('KEY         EVENTS\na\\u001b[2J  1000\nTYPE  EVENTS\npaid  200\n');
   });
@@ -112,7 +113,7 @@ describe('strandline replay', () => {
     await expect(replay(pipeline.asPipeline, { from: all.from }, streams, never)).rejects.toThrow(
       'Cancelled',
     );
-    expect(wrote.stderr.slice(0, WARNING.length)).toBe(WARNING);
+    expect(wrote.stderr.slice(0, (SHOWN + WARNING).length)).toBe(SHOWN + WARNING);
   });
 
   test.for([
@@ -125,11 +126,12 @@ describe('strandline replay', () => {
     pipeline.summary = { ...incomplete, hasHistory: row.hasHistory };
     const { streams, wrote } = keptStreams();
     const done = replay(pipeline.asPipeline, { ...all, ...row.flags }, streams, never);
-    await pipeline.started;
-    pipeline.completes();
+    void pipeline.started.then(() => {
+      pipeline.completes();
+    });
     expect(await done).toBe(row.outcome);
-    expect(pipeline.asked).toMatchObject(row.flags);
-    expect(wrote.stderr).toBe(WARNING);
+    if ('dryRun' in row.flags) expect([pipeline.asked, wrote.stderr]).toEqual([null, '']);
+    else expect([pipeline.asked, wrote.stderr]).toMatchObject([row.flags, SHOWN + WARNING]);
     expect(wrote.stdout).toContain(WARNING);
   });
 
@@ -185,7 +187,7 @@ describe('the progress of a replay', () => {
     pipeline.completes();
     await done;
     const line = '\r\u001b[Korders-replay: 1200 events, 43 %, 310 e';
-    expect(wrote.stderr).toBe(`${line}\r\u001b[K`);
+    expect(wrote.stderr).toBe(`${SHOWN}${line}\r\u001b[K`);
   });
 
   test('is printed periodically without a terminal', async () => {
@@ -199,7 +201,7 @@ describe('the progress of a replay', () => {
     vi.advanceTimersByTime(10_000);
     pipeline.completes();
     await done;
-    expect(wrote.stderr).toBe('orders-replay: 1 event, 0.5 events/s\n'.repeat(2));
+    expect(wrote.stderr).toBe(SHOWN + 'orders-replay: 1 event, 0.5 events/s\n'.repeat(2));
   });
 
   test.each([
@@ -215,7 +217,7 @@ describe('the progress of a replay', () => {
 
 test('the confirmation of a rebuild names its key', async () => {
   const pipeline = Object.assign(new ReplayedPipeline(), {
-    rebuild: () => Promise.resolve({ finished: Promise.resolve(SUMMARY) }),
+    rebuild: () => Promise.resolve({ finished: Promise.resolve({ ...SUMMARY, plan: PLAN }) }),
   });
   const { streams, wrote } = keptStreams('no\n');
   await expect(

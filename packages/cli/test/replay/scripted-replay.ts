@@ -1,9 +1,18 @@
-import type { Pipeline, Replay, ReplayOptions, ReplayState, ReplaySummary } from '@strandline/pipeline';
+import type {
+  Pipeline,
+  Replay,
+  ReplayOptions,
+  ReplayPlan,
+  ReplayState,
+  ReplaySummary,
+} from '@strandline/pipeline';
 import { PassThrough } from 'node:stream';
 import type { Streams } from '../../src/output/streams.js';
 
 export const SUMMARY: ReplaySummary = {
   name: 'orders-replay',
+  mode: 'replay',
+  selection: null,
   state: 'completed',
   dryRun: false,
   from: '16/A:0',
@@ -27,7 +36,17 @@ export const SUMMARY: ReplaySummary = {
   topTypes: [{ name: 'paid', events: 200 }],
 };
 
-/** A pipeline whose replay ends when the test says so, or when it is stopped. */
+export const PLAN: ReplayPlan = {
+  clears: false,
+  keys: null,
+  leftOut: [],
+  omissions: [],
+  events: 1_200,
+  unfinished: null,
+  request: 'digest',
+};
+
+/** A pipeline whose dry run ends at once, and whose replay ends when the test says so, or when it is stopped. */
 export class ReplayedPipeline {
   readonly resolveKey = (key: string): Promise<string> => Promise.resolve(key);
   readonly name = 'orders';
@@ -41,11 +60,11 @@ export class ReplayedPipeline {
     this.#started = resolve;
   });
 
-  previewReplay(): Promise<ReplaySummary> {
-    return Promise.resolve(this.summary);
-  }
-
   replay(options: ReplayOptions): Promise<Replay> {
+    if (options.dryRun === true) {
+      const summary = { ...this.summary, dryRun: true, plan: PLAN };
+      return this.#running(Promise.resolve(summary), () => summary);
+    }
     this.asked = options;
     const finished = new Promise<ReplaySummary>((resolve, reject) => {
       this.#end = (state) => {
@@ -59,11 +78,15 @@ export class ReplayedPipeline {
     });
     finished.catch(() => undefined);
     this.#started();
+    return this.#running(finished, () => this.summary);
+  }
+
+  #running(finished: Promise<ReplaySummary>, summary: () => ReplaySummary): Promise<Replay> {
     return Promise.resolve({
       name: 'orders-replay',
       finished,
-      status: () => this.summary,
-      summary: () => this.summary,
+      status: summary,
+      summary,
       stop: () => this.stop(),
       [Symbol.asyncDispose]: () => this.stop(),
     });

@@ -44,11 +44,6 @@ describe.each(['envelope', 'batch', 'payload'] as const)('a rebuild with the for
   it.each([
     ['live events and a plain replay', [{}, PLAIN], []],
     ['a rebuild', [REBUILD, REBUILD, PENDING], ['drops it']],
-    [
-      'a replay that clears keys',
-      [{ replay: true, replayRun: { id: 'r3', rebuilds: 'shop' } }],
-      ['not marked as a rebuild'],
-    ],
   ])('has the right warnings for %s', async (_, calls, texts) => {
     expect((await send(...calls)).warnings).toEqual(
       texts.map((text) => expect.stringContaining(text) as unknown),

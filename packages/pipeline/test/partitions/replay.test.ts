@@ -24,29 +24,38 @@ function ids(): string[] {
 }
 
 describe('a replay over partitions', () => {
-  it('handles all partitions under one name, and leaves no offset behind', async () => {
-    const starts: ReplayStart[] = [];
-    const { pipeline } = harness.process([], { onReplayStart: (start) => starts.push(start) });
-    const seen = new Set<string>();
-    harness.handle = ({ ctx }) => seen.add(`${ctx.pipeline} ${String(ctx.replay)} ${ctx.idempotencyKey}`);
-    const replay = await pipeline.replay({ from: 'earliest' });
-    const summary = await replay.finished;
-    expect(summary).toMatchObject({
-      name: 'orders-replay',
-      state: 'completed',
-      events: 6,
-      keys: 5,
-      progress: 1,
-      from: '0:0 1:0 2:0',
-      to: '0:3 1:1 2:2',
-      position: '0:3 1:1 2:2',
-    });
-    expect(ids()).toEqual(['0-1', '0-2', '0-3', '1-1', '2-1', '2-2']);
-    expect(harness.callLog.indexOf('p1 a 0-1')).toBeLessThan(harness.callLog.indexOf('p1 a 0-3'));
-    expect(seen.has('orders-replay true orders/scripted/2-2')).toBe(true);
-    expect(starts).toMatchObject([{ replay: 'orders-replay', from: '0:0 1:0 2:0', to: '0:3 1:1 2:2' }]);
-    expect(await harness.offsets.list()).toEqual([]);
-  });
+  it.each(['replay', 'rebuild'])(
+    'handles all partitions under one name, and leaves no offset behind: %s',
+    async (verb) => {
+      const starts: ReplayStart[] = [];
+      const { pipeline } = harness.process(
+        [],
+        verb === 'rebuild' ? { onReplayStart: (start) => starts.push(start) } : {},
+      );
+      const seen = new Set<string>();
+      harness.handle = ({ ctx }) => seen.add(`${ctx.pipeline} ${String(ctx.replay)} ${ctx.idempotencyKey}`);
+      const replay = await (verb === 'rebuild'
+        ? pipeline.rebuild({})
+        : pipeline.replay({ from: 'earliest' }));
+      const summary = await replay.finished;
+      expect(summary).toMatchObject({
+        name: 'orders-replay',
+        state: 'completed',
+        events: 6,
+        keys: 5,
+        progress: 1,
+        from: '0:0 1:0 2:0',
+        to: '0:3 1:1 2:2',
+        position: '0:3 1:1 2:2',
+      });
+      expect(ids()).toEqual(['0-1', '0-2', '0-3', '1-1', '2-1', '2-2']);
+      expect(harness.callLog.indexOf('p1 a 0-1')).toBeLessThan(harness.callLog.indexOf('p1 a 0-3'));
+      expect(seen.has('orders-replay true orders/scripted/2-2')).toBe(true);
+      const start = { replay: 'orders-replay', from: '0:0 1:0 2:0', to: '0:3 1:1 2:2' };
+      expect(starts).toMatchObject(verb === 'rebuild' ? [start] : []);
+      expect(await harness.offsets.list()).toEqual([]);
+    },
+  );
 
   it('warns once that a destination has had live events, and only if it has', async () => {
     const { pipeline } = harness.process([0, 1, 2], {
@@ -97,18 +106,17 @@ describe('a replay over partitions', () => {
 
   it('only counts events in a dry run', async () => {
     const { pipeline } = harness.process([], { onReplayStart: () => expect.fail('this is a dry run') });
-    const { finished } = await pipeline.replay({ from: 'earliest', dryRun: true });
+    const { finished } = await pipeline.rebuild({ dryRun: true });
     expect(await finished).toMatchObject({ events: 6, keys: 5, state: 'completed', dryRun: true });
     expect(harness.callLog).toEqual([]);
   });
 
   it('resumes each partition after an interruption, including a finished one', async () => {
     let starts = 0;
-    const options = { onReplayStart: () => (starts += 1), onPartialReplay: 'warn' } as const;
-    const first = harness.process([], options);
+    const first = harness.process([], { onReplayStart: () => (starts += 1) });
     harness.group.append(2, 'd');
     harness.handle = (call) => (call.event.key === 'd' ? call.end.promise : undefined);
-    const replay = await first.pipeline.replay({ from: 'earliest' });
+    const replay = await first.pipeline.rebuild({});
     await until('the rest is done', () => replay.status().events === 5);
     await waitUntil(
       'it is saved',
@@ -120,14 +128,14 @@ describe('a replay over partitions', () => {
     expect(await replay.finished).toMatchObject({ state: 'interrupted', events: 6, position: '0:3 1:1 2:2' });
     harness.callLog.length = 0;
     harness.handle = () => undefined;
-    const resumed = await first.pipeline.replay({ from: 'earliest' });
+    const resumed = await first.pipeline.rebuild({});
     expect(await resumed.finished).toMatchObject({ state: 'completed', events: 1 });
     expect(ids()).toEqual(['2-3']);
     expect(starts).toBe(1);
     harness.callLog.length = 0;
-    // A second replay, which fails with events remaining.
+    // A second rebuild, which fails with events remaining.
     harness.handle = (call) => (call.event.key === 'd' ? call.end.promise : undefined);
-    const again = await first.pipeline.replay({ from: 'earliest' });
+    const again = await first.pipeline.rebuild({});
     await until('the rest is done', () => again.status().events === 5);
     await waitUntil(
       'it is saved',
@@ -142,10 +150,12 @@ describe('a replay over partitions', () => {
     await ended;
     harness.callLog.length = 0;
     harness.handle = () => undefined;
-    await expect(first.pipeline.replay({ from: { position: '2:0' } })).rejects.toMatchObject({
+    await expect(
+      first.pipeline.replay({ from: { position: '2:0' }, allowIncomplete: true }),
+    ).rejects.toMatchObject({
       code: 'REPLAY_UNFINISHED',
     });
-    const last = await first.pipeline.replay({ from: 'earliest' });
+    const last = await first.pipeline.rebuild({});
     expect(await last.finished).toMatchObject({ state: 'completed' });
     expect(ids()).toEqual(['2-1', '2-3']);
     expect(starts).toBe(2);

@@ -11,7 +11,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { definePipeline } from '../../src/api/define-pipeline.js';
 import type { Pipeline } from '../../src/api/pipeline.js';
 import type { BatchHandler, Handler, PipelineOptions } from '../../../delivery/src/config/options.js';
-import type { ReplayOptions } from '../../../recovery/src/replay/request/options.js';
+import type { RebuildOptions, ReplayOptions } from '../../../recovery/src/replay/request/options.js';
 import type { Replay } from '../../../recovery/src/replay/report/replay.js';
 import { event, gate, recordingLog, STEADY, type Gate } from '../../../delivery/test/helpers/fixtures.js';
 import { ScriptedLog } from '../../../delivery/test/helpers/scripted-log.js';
@@ -77,8 +77,15 @@ async function pass(seconds: number): Promise<void> {
   await vi.advanceTimersByTimeAsync(seconds * 1_000);
 }
 
-async function replayOn(pipeline: Pipeline, options: Partial<ReplayOptions> = {}): Promise<Replay> {
-  const opening = pipeline.replay({ from: 'earliest', ...options });
+function replayOn(pipeline: Pipeline, options: Partial<ReplayOptions> = {}): Promise<Replay> {
+  return opened(pipeline.replay({ from: 'earliest', ...options }));
+}
+
+function rebuildOn(pipeline: Pipeline, options: RebuildOptions = {}): Promise<Replay> {
+  return opened(pipeline.rebuild(options));
+}
+
+async function opened(opening: Promise<Replay>): Promise<Replay> {
   opening.then(({ finished }) => finished).catch(() => undefined);
   await pass(4);
   return opening;
@@ -89,6 +96,9 @@ let cluster: Cluster;
 beforeEach(() => {
   vi.useFakeTimers();
   cluster = new Cluster();
+  // Without a history, a rebuild needs a log that has discarded nothing.
+  const inspect = cluster.log.inspect.bind(cluster.log);
+  cluster.log.inspect = async () => ({ ...(await inspect()), isWhole: true });
 });
 
 afterEach(async () => {
@@ -166,7 +176,7 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     const [owner, replayer] = await processes({ onReplayStart: () => cluster.effects.push('truncate') });
     cluster.block('a4');
     await cluster.insert('a');
-    const refused = replayer.replay({ from: 'earliest' }).catch((error: unknown) => error);
+    const refused = replayer.rebuild({}).catch((error: unknown) => error);
     await pass(70);
     expect(await refused).toMatchObject({ code: 'REPLAY_BUSY' });
     expect([cluster.effects, owner.status().paused]).toEqual([[], null]);
@@ -226,7 +236,7 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     const [owner, replayer] = await processes({ onReplayStart: (start) => starts.push(start) });
     await expect(replayer.replay({ from: { time: '1h' }, fromTable: true })).rejects.toThrow('whole range');
     cluster.block('replay a1');
-    await replayOn(replayer, { allowIncomplete: true });
+    await rebuildOn(replayer, { allowIncomplete: true });
     const [hold] = (await owner.control.controls()).held;
     expect(JSON.parse(hold?.note ?? '')).toMatchObject({ allowIncomplete: true, fromTable: false });
     expect(starts).toMatchObject([{ handler: null, isLive: true }]);
@@ -289,7 +299,7 @@ describe('a replay beside an owner that does not report', () => {
   function rebuild(options: Partial<PipelineOptions> = {}): Promise<unknown> {
     return cluster
       .define({ onReplayStart: () => cluster.effects.push('truncate'), ...options })
-      .replay({ from: 'earliest', key: 'a' })
+      .rebuild({ key: 'a' })
       .then(({ finished }) => finished)
       .catch((error: unknown) => error);
   }
@@ -329,43 +339,52 @@ describe('a replay beside an owner that does not report', () => {
 });
 
 describe('a replay', () => {
-  it('whose process has died is finished by the owner, without onReplayStart', async () => {
-    const onReplayStart = (): number => cluster.effects.push('truncate');
-    const options = { onReplayStart, onPartialReplay: 'warn' } as const;
+  it.for([
+    { verb: 'replay', begin: replayOn, cleared: [] },
+    // A crash may have lost the progress of its last events, so it starts over.
+    { verb: 'rebuild', begin: rebuildOn, cleared: ['truncate', 'truncate'] },
+  ])('whose process has died is finished by the owner: $verb', async ({ verb, begin, cleared }) => {
+    const options = verb === 'rebuild' ? { onReplayStart: () => cluster.effects.push('truncate') } : {};
     await cluster.start(options);
     const offsets = cluster.store();
     const dead = cluster.block('replay a1');
     const handle: Handler = () => dead.promise;
-    await replayOn(cluster.define({ ...options, offsets, handle }), { key: 'a' });
+    await begin(cluster.define({ ...options, offsets, handle }), { key: 'a' });
     await offsets.close();
     cluster.gates.clear();
     cluster.gates.set('the dead process', dead);
     await cluster.insert('a');
     await pass(30);
-    expect(cluster.effects).toEqual(['truncate', 'replay a1', 'replay a3', 'a4']);
+    expect(cluster.effects).toEqual([
+      ...cleared,
+      'replay a1',
+      'replay a3',
+      ...(verb === 'rebuild' ? ['replay a4'] : []),
+      'a4',
+    ]);
   });
 
   it.for([
     { first: { key: 'a' }, second: {} },
-    { first: {}, second: { key: 'a' } },
+    { first: {}, second: {} },
   ])(
     'of $first keeps a half rebuilt key held when its restart with $second fails',
     async ({ first, second }) => {
       const onReplayStart = vi.fn(() => cluster.effects.push('a is cleared'));
-      const owner = await cluster.start({ onReplayStart, onPartialReplay: 'warn' });
+      const owner = await cluster.start({ onReplayStart });
       cluster.failing.add('replay a3');
-      await replayOn(owner, first);
+      await rebuildOn(owner, first);
       cluster.failing.clear();
       onReplayStart.mockImplementationOnce(() => {
         throw new Error('the database is down');
       });
-      await expect(replayOn(owner, { ...second, restart: true })).rejects.toMatchObject({
+      await expect(rebuildOn(owner, { ...second, restart: true })).rejects.toMatchObject({
         code: 'REPLAY_HOOK',
       });
       await cluster.insert('a');
       await pass(3);
       expect(cluster.of('a')).toEqual(['a is cleared', 'replay a1']);
-      await replayOn(owner, second);
+      await rebuildOn(owner, second);
       await pass(3);
       expect(cluster.of('a').slice(2, 5)).toEqual(['a is cleared', 'replay a1', 'replay a3']);
       expect(cluster.of('a').at(-1)).toBe('a4');

@@ -71,7 +71,7 @@ class Cluster {
   rebuild(keys: readonly string[], options: Partial<PipelineOptions> = {}): () => unknown {
     let state: unknown = 'running';
     this.define(options)
-      .replay({ from: 'earliest', keys })
+      .rebuild({ keys })
       .then(({ finished }) => finished)
       .then(
         (summary) => (state = summary.state),
@@ -172,7 +172,7 @@ test.each([false, true])(
     await owner.deadLetters?.retry({ key: 'a', state: 'skipped' });
     await pass(2_000);
     const refuseNew: Handler = (_, { replay }) => replay || Promise.reject(new PermanentError('Still down.'));
-    cluster.rebuild(['a', 'b'], { handle: refuseNew, onPartialReplay: 'refuse' });
+    cluster.rebuild(['a', 'b'], { handle: refuseNew });
     await pass(10_000);
     expect(
       JSON.stringify(cluster.logs.lines)
@@ -187,7 +187,6 @@ test.each([false, true])(
     };
     const state = cluster.rebuild(['a', 'b'], {
       handle,
-      onPartialReplay: 'refuse',
       ...(isBatch && ({ batch: { max: 10 } } as object)),
     });
     await pass(10_000);
@@ -208,7 +207,7 @@ test.each(['park', 'skip'] as const)(
     await pass(2_000);
     const outage = Object.assign(new Error('No answer.'), { isKnownOutage: true });
     const handle = vi.fn<Handler>().mockRejectedValueOnce(outage).mockRejectedValueOnce(outage);
-    const state = cluster.rebuild(['a'], { handle, onPartialReplay: 'refuse' });
+    const state = cluster.rebuild(['a'], { handle });
     await pass(60_000);
     expect([state(), handle.mock.calls.length]).toEqual(['completed', 3]);
   },
@@ -220,8 +219,8 @@ test('the ids of runs sort by their start', async () => {
   const runs: string[] = [];
   const handle: Handler = (_, { replayRun }) => void runs.push(replayRun?.id ?? '');
   for (let n = 0; n < 8; n += 1) {
-    const keys = n % 2 === 0 ? { key: 'sorted' } : { keys: ['sorted'] };
-    void cluster.define({ handle }).replay({ from: 'earliest', ...keys });
+    const keys = n % 2 === 0 ? {} : { keys: ['sorted'] };
+    void cluster.define({ handle }).rebuild(keys);
     await pass(10_000);
   }
   expect(new Set(runs).size).toBe(8);
@@ -274,7 +273,7 @@ test('a rebuild does not report the events of its other groups as filtered out',
   await cluster.insert(keys);
   const summary = cluster
     .define()
-    .replay({ from: 'earliest', keys })
+    .rebuild({ keys })
     .then(({ finished }) => finished);
   await pass(10_000);
   expect(await summary).toMatchObject({ state: 'completed', events: 100, skipped: 0 });
@@ -350,7 +349,7 @@ test.each(['planning', 'storing its plan', 'nothing'])(
     const begin = (keys: string[] = [], options = {}) =>
       cluster
         .define({ handle: () => handling.promise, ...options })
-        .replay({ from: 'earliest', keys, restart: true })
+        .rebuild({ keys, restart: true })
         .then(
           () => 'running',
           (error: unknown) => (error as StrandlineError).code,
@@ -381,7 +380,7 @@ test('an owner that finds the plan of another request rebuilds only the held key
   });
   await cluster.insert(keys);
   await pass(2_000);
-  await Promise.all([first.replay({ from: 'earliest', keys }), pass(5_000)]);
+  await Promise.all([first.rebuild({ keys }), pass(5_000)]);
   await Promise.all([first.stop(), pass(40_000)]);
   // A refused rebuild of 0.5.0 does this.
   const lists = cluster.sql.store({ state: false }).idLists?.() ?? expect.fail();

@@ -224,9 +224,13 @@ describe('a dry run', () => {
     const harness = new ReplayHarness();
     await using pipeline = harness.define({
       onReplayStart: () => harness.seen.push('hook'),
-      onPartialReplay: 'warn',
     });
-    const replay = await pipeline.replay({ from: 'earliest', type: 'odd', dryRun: true });
+    const replay = await pipeline.replay({
+      from: 'earliest',
+      type: 'odd',
+      allowIncomplete: true,
+      dryRun: true,
+    });
     expect(await replay.finished).toMatchObject({
       dryRun: true,
       state: 'completed',

@@ -65,7 +65,7 @@ describe('an interrupted replay', () => {
     await using pipeline = harness.define({ handlers: { rebuild: () => undefined } });
     await expect(pipeline.replay(options)).rejects.toMatchObject({
       code: 'REPLAY_UNFINISHED',
-      message: expect.stringContaining(`interrupted at ${position(4)}`) as string,
+      message: expect.stringContaining('Run `strandline replay --from earliest --pipeline shop`') as string,
     });
     expect(harness.offsets.offsets.get(NAME)).toBe(before);
   });
@@ -189,7 +189,7 @@ describe('another process with the same replay', () => {
 });
 
 describe('onReplayStart', () => {
-  it('is awaited before the first event of a new replay, but not of a resumed one', async () => {
+  it('is awaited before the first event of a new rebuild, but not of a resumed one', async () => {
     const harness = new ReplayHarness();
     const starts: unknown[] = [];
     const emptied = gate();
@@ -201,25 +201,24 @@ describe('onReplayStart', () => {
     await using pipeline = harness.define({
       concurrency: 1,
       onReplayStart,
-      onPartialReplay: 'warn',
       handle: ({ id }) => {
         harness.seen.push(id);
         void pipeline.stop();
       },
     });
-    const opening = pipeline.replay({ from: { position: position(7) } });
+    const opening = pipeline.rebuild({});
     for (let i = 0; i < 10; i += 1) await eventLoopTurn();
     expect(harness.seen).toEqual([]);
     emptied.open();
     await (
       await opening
     ).finished;
-    await using again = harness.define({ onReplayStart, onPartialReplay: 'warn' });
+    await using again = harness.define({ onReplayStart });
     await (
-      await again.replay({ from: { position: position(7) } })
+      await again.rebuild({})
     ).finished;
-    expect(starts).toEqual([[NAME, position(7), position(9)]]);
-    expect(harness.seen).toEqual(['emptied', '8', '9']);
+    expect(starts).toEqual([[NAME, position(0), position(9)]]);
+    expect(harness.seen).toEqual(['emptied', ...events(1, 9).map(({ id }) => id)]);
   });
 
   it('is called again by the next attempt if it fails', async () => {
@@ -231,10 +230,10 @@ describe('onReplayStart', () => {
         if (calls === 1) throw new Error('locked');
       },
     });
-    await expect(pipeline.replay({ from: 'earliest' })).rejects.toMatchObject({ code: 'REPLAY_HOOK' });
+    await expect(pipeline.rebuild({})).rejects.toMatchObject({ code: 'REPLAY_HOOK' });
     expect(harness.seen).toEqual([]);
     await (
-      await pipeline.replay({ from: 'earliest' })
+      await pipeline.rebuild({})
     ).finished;
     expect([calls, harness.seen.length]).toEqual([2, 9]);
   });
@@ -242,30 +241,26 @@ describe('onReplayStart', () => {
   it('saves no end position if it fails, so the next attempt includes newer events', async () => {
     const harness = new ReplayHarness();
     await using failing = harness.define({ onReplayStart: () => Promise.reject(new Error('locked')) });
-    await expect(failing.replay({ from: 'earliest' })).rejects.toMatchObject({ code: 'REPLAY_HOOK' });
+    await expect(failing.rebuild({})).rejects.toMatchObject({ code: 'REPLAY_HOOK' });
     harness.log.append(...events(10, 11));
     await using pipeline = harness.define({ onReplayStart: () => undefined });
-    const summary = await (await pipeline.replay({ from: 'earliest' })).finished;
+    const summary = await (await pipeline.rebuild({})).finished;
     expect(summary).toMatchObject({ state: 'completed', to: position(11), events: 11 });
   });
 
-  it('receives the key and type that the replay is limited to', async () => {
+  it('receives the key that the rebuild is limited to', async () => {
     const starts: unknown[] = [];
     await using pipeline = new ReplayHarness().define({
-      onReplayStart: ({ key, type }) => starts.push({ key, type }),
-      onPartialReplay: 'warn',
+      onReplayStart: ({ key }) => starts.push({ key }),
     });
-    for (const filter of [{}, { key: 'a', type: 'odd' }])
-      await (
-        await pipeline.replay({ from: 'earliest', ...filter })
-      ).finished;
-    expect(starts).toEqual([{}, { key: 'a', type: 'odd' }]);
+    for (const filter of [{}, { key: 'a' }]) await (await pipeline.rebuild(filter)).finished;
+    expect(starts).toEqual([{}, { key: 'a' }]);
   });
 
   it('does not delay the stop of the pipeline if it hangs', async () => {
     const harness = new ReplayHarness();
     const pipeline = harness.define({ onReplayStart: () => new Promise(() => undefined) });
-    const opening = pipeline.replay({ from: 'earliest' });
+    const opening = pipeline.rebuild({});
     await until('it is called', () => harness.offsets.offsets.size > 0);
     const refused = expect(opening).rejects.toMatchObject({ code: 'PIPELINE_STATE' });
     await pipeline.stop();

@@ -72,7 +72,7 @@ async function write(...events: [key: string, payload: object, type?: string][])
 const rebuild = (options: object, request = {}): Promise<unknown> =>
   settled(
     define(options)
-      .replay({ from: 'earliest', ...request })
+      .rebuild(request)
       .then(({ finished }) => finished),
   ).catch((error: unknown) => error);
 
@@ -152,9 +152,13 @@ describe('a rebuild', () => {
     ['a route', () => ({ handle: strict() })],
     ['a dry run', () => ({ handle: strict() }), { dryRun: true }],
     ['a loaded route', () => ({ load: () => ({ handle: strict(), onReplayStart }) })],
+    [
+      'a dry run of a loaded route',
+      () => ({ load: () => ({ handle: strict(), onReplayStart }) }),
+      { dryRun: true },
+    ],
     ['a nested route', () => ({ handle: route({}, { unknown: strict() }) })],
     ['a named route', () => ({ handle: note, handlers: { next: strict() } }), { handler: 'next' }],
-    ['a replay that only warns', () => ({ handle: strict(), onPartialReplay: 'warn' })],
   ])('of all keys is refused, and leaves nothing behind: %s', async (_, options, request) => {
     await withOldEvents();
     expect(await rebuild(options(), request)).toMatchObject(refusal(EXPECTED));
@@ -228,11 +232,5 @@ describe('a rebuild', () => {
     expect(error).toMatchObject(refusal('validation throws TypeError'));
     expect(String(error)).not.toContain('hidden');
     expect(await rebuild({ handle: throwing(1) })).toMatchObject({ complete: true });
-  });
-
-  test('says in a dry run that it has not loaded the handler', async () => {
-    await withOldEvents();
-    const warnings = [expect.stringContaining('has not checked')];
-    expect(await rebuild({ load: () => expect.fail() }, { dryRun: true })).toMatchObject({ warnings });
   });
 });

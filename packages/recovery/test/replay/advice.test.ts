@@ -14,7 +14,7 @@ const stretch = { step: null, after: '1', through: '2' };
 const argsOf = ({ commands = [] }: Remedy): string[] => commands.map(({ args }) => args.join(' '));
 
 test('the last resort of a rebuild names its own hold', () => {
-  expect(argsOf(gapError(stretch, { mode: 'strict rebuild', name: 'fix' }))).toEqual([
+  expect(argsOf(gapError(stretch, { mode: 'rebuild', name: 'fix' }))).toEqual([
     'verify --repair',
     'keys release replay:fix',
   ]);
@@ -23,7 +23,6 @@ test('the last resort of a rebuild names its own hold', () => {
 test("the advice in a range's sentences becomes the first remedy of the error that quotes them", () => {
   const error = partialRebuildError([sentenceOf({ cause: 'gap', stretch })], {
     name: 'fix',
-    fromTable: true,
   });
   expect(problemOf(error)).not.toContain('strandline');
   expect(error.remedy).toMatch(/^If the log was lost/);
@@ -33,7 +32,7 @@ test("the advice in a range's sentences becomes the first remedy of the error th
 test('a stored sentence gets its flags when it is shown', () => {
   const error = unclearDiscardError({ id: '1', key: 'a b', position: '1' });
   expect(withFlags(sentenceFrom(error, 'a b'), 'orders', { key: 'a b' })).toContain(
-    "`strandline replay --key 'a b' --from earliest --from-table --allow-incomplete --pipeline orders`",
+    "`strandline rebuild --key 'a b' --allow-incomplete --pipeline orders`",
   );
 });
 

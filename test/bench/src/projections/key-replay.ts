@@ -49,7 +49,7 @@ export async function replayAll(
     if (ordinal !== (lastOrdinals[key] ?? 0) + 1) swaps += 1;
     lastOrdinals[key] = ordinal;
   };
-  await using pipeline = defineProjection(settings, see, { onReplayStart: () => undefined });
+  await using pipeline = defineProjection(settings, see);
   const startedAt = performance.now();
   const { events } = await (await pipeline.replay({ from: 'earliest' })).finished;
   if (swaps > 0) throw new FaultError(`The whole replay has ${String(swaps)} events out of order.`);
