@@ -234,7 +234,7 @@ test('a mounted console shows the plan of a rebuild, and clears nothing until it
   await page.keyboard.press('Enter');
   await page.getByLabel('Key to rebuild').fill('a');
   await button(page, 'Show the plan').click();
-  await dialog(page).getByText('The rebuild clears 1 of 1 key.').waitFor(SOON);
+  await dialog(page).getByText('The rebuild clears key a.').waitFor(SOON);
   await dialog(page)
     .getByRole('heading', { name: 'Rebuild the projection of totals for key a', exact: true })
     .waitFor();
@@ -274,7 +274,7 @@ describe.each(['postgres', 'mysql'] as const)('the console on %s', (kind) => {
     await button(dialog(page), 'Replay').click();
     const replay = panel(page, 'Replays').getByRole('listitem');
     await replay.getByText('completed').waitFor(SOON);
-    await replay.getByText(/^100 %, 3 events, /).waitFor();
+    await replay.getByText(/^3 events, /).waitFor();
     expect(await page.getByRole('progressbar').getAttribute('value')).toBe('1');
     const replayed = stage.handled.filter((one) => one.replay).map(({ key }) => key);
     expect(replayed.toSorted()).toEqual(['again-1', 'again-1', 'again-2']);

@@ -120,7 +120,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await ends(0, 'offsets', 'set', /offsets set '?([^ ']+)/.exec(advice)?.[1] ?? '', '--yes', ...DOTENV);
     const resumed = folder.start(['run', ...DOTENV]);
     await waitUntil('the key has continued', () => seen() === '14' || resumed.child.exitCode !== null);
-    await ends(0, 'replay', '--from', 'earliest', '--from-table', '--allow-incomplete', '--yes', ...DOTENV);
+    await ends(0, 'rebuild', '--allow-incomplete', '--yes', ...DOTENV);
     await write('5');
     await waitUntil('5 is handled', () => seen().endsWith('5') || resumed.child.exitCode !== null);
     expect(seen()).toBe('12345');

@@ -138,7 +138,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s, with the YAML that init wr
     declare();
     expect(await ends(0, ...init, '--apply')).toMatch(/strandline.yaml is kept[^]*The setup is finished/);
 
-    // The option changes no replay, not even one that a hook would make a rebuild, or have refused.
+    // The option changes no replay, not even one that would be refused with a hook.
     receiver.requests.length = 0;
     await ends(0, 'replay', '--from', 'earliest', '--key', 'a', '--yes', ...DOTENV);
     await ends(0, 'replay', '--from', 'earliest', '--type', 'paid', '--yes', ...DOTENV);
@@ -197,7 +197,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s, with the YAML that init wr
     expect(await replay.exitCode(), replay.stderr).toBe(3);
     receiver.afterEffect = () => undefined;
     receiver.version = 'new';
-    expect(await ends(1, 'rebuild', ...keys, '--yes', ...DOTENV)).toContain('--restart');
+    expect(await ends(1, 'rebuild', ...keys, '--yes', ...DOTENV)).toContain('REPLAY_UNFINISHED');
     await ends(0, 'rebuild', ...keys, '--yes', '--restart', ...DOTENV);
     expect(Object.fromEntries(receiver.effects)).toEqual({
       a: ['new 1', 'new 2', 'new 3', 'new 4'],

@@ -43,7 +43,7 @@ function takeNotes(app: VerifyProject): string {
 }
 
 describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
-  test('a command starts no pipeline of the application, and boots it only to call the handler', async () => {
+  test('a command starts no pipeline of the application, and boots it only if it needs the handler', async () => {
     await using app = await application(kind);
     const command = async (line: string): Promise<[number | null, string]> => {
       const started = app.folder.start([...line.split(' '), '--config', CONFIG], { env: { START: '1' } });
@@ -58,8 +58,9 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
 
     await app.insert([3], 'b');
     expect(await command('status')).toEqual([1, '']);
-    for (const line of ['doctor', 'verify', 'dead-letters list', 'rebuild --dry-run'])
+    for (const line of ['doctor', 'verify', 'dead-letters list'])
       expect(await command(line), line).toEqual([0, '']);
+    expect(await command('rebuild --dry-run')).toEqual([0, 'boot close']);
     expect(await command('rebuild --key a --yes')).toEqual([0, 'boot clear:a close']);
     expect(app.handled()).toEqual(['1', '2', '1', '2']);
 

@@ -115,7 +115,7 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
     app.fail();
 
     expect(await shop.rebuild('usual')).toMatchObject({ code: 0, ids: '0,1,2,3' });
-    for (const line of ['rebuild --key unusual', 'rebuild', 'replay --from earliest --key unusual']) {
+    for (const line of ['rebuild --key unusual', 'rebuild']) {
       const refused = await shop.run(line, 'unusual');
       expect(refused).toMatchObject({ text: having(`run \`strandline ${ACCEPT}\``), ids: '' });
       expect([refused.code === 0, refused.text.includes('--allow-incomplete')]).toEqual([false, false]);

@@ -227,7 +227,7 @@ describe.each(['postgres', 'mysql'] as const)('%s: an inbox on each ORM', { time
   });
 
   test('applies each event once more in a rebuild', async () => {
-    for (const { pipeline } of services) await (await pipeline.replay({ from: 'earliest' })).finished;
+    for (const { pipeline } of services) await (await pipeline.rebuild()).finished;
     await expectExactRows();
   });
 

@@ -1,5 +1,5 @@
 import { sourceKinds, waitUntil } from '@strandline/test-kit';
-import type { OutboxEvent, ReplayOptions, ReplaySummary } from 'strandline';
+import type { OutboxEvent, RebuildOptions, ReplayOptions, ReplaySummary } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { range, VerifyProject } from '../shared/verify-project.js';
@@ -9,10 +9,10 @@ afterAll(() => servers[Symbol.asyncDispose]());
 
 const EARLIEST = { from: 'earliest' } as const;
 
-/** Into a separate handler, which fails for one id. */
+/** Into a separate handler, which fails for one id. A request without `from` is a rebuild. */
 async function replay(
   app: VerifyProject,
-  options: ReplayOptions,
+  options: ReplayOptions | RebuildOptions,
   failAt?: number,
 ): Promise<Partial<ReplaySummary> & { readonly ids: number[]; readonly code?: string }> {
   const ids: number[] = [];
@@ -22,7 +22,10 @@ async function replay(
   };
   await using pipeline = await app.define();
   try {
-    return { ...(await (await pipeline.replay({ handler, ...options })).finished), ids };
+    const run = await ('from' in options
+      ? pipeline.replay({ handler, ...options })
+      : pipeline.rebuild({ handler, ...options }));
+    return { ...(await run.finished), ids };
   } catch (error) {
     return { ...(error as { code: string }), ids };
   }
@@ -73,13 +76,9 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     expect(parts).toEqual(live);
   });
 
-  test('a rebuild after expiry is refused before its hook, and is whole from the table', async () => {
+  test('a rebuild after expiry is whole from the table, and is refused before its hook once a row is gone', async () => {
     await using app = await VerifyProject.create(kind, servers);
     await init(app);
-    app.edit(
-      '  async handle(event',
-      "  onReplayStart({ complete }) { appendFileSync(FOLDER + 'handled', `hook ${complete}\\n`); },\n  async handle(event",
-    );
     await deliver(app, range(1, 4));
     await app.sql(`update ${app.table('history_segments')} set opened_at = 0, written_at = 0`);
     await app.start();
@@ -91,22 +90,24 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     await repairLost(app, [5]);
     await deliver(app, [6, 7]);
 
-    expect(await replay(app, EARLIEST)).toMatchObject({ code: 'REPLAY_INCOMPLETE', ids: [] });
+    expect(await replay(app, EARLIEST)).toMatchObject({ ids: [5, 6, 7], complete: false });
+    app.edit(
+      '  async handle(event',
+      "  onReplayStart({ complete }) { appendFileSync(FOLDER + 'handled', `hook ${complete}\\n`); },\n  async handle(event",
+    );
+    expect(await replay(app, EARLIEST)).toMatchObject({ code: 'REPLAY_REFUSED', ids: [] });
     expect(app.handled('hook')).toEqual([]);
-    expect(await replay(app, { ...EARLIEST, allowIncomplete: true })).toMatchObject({
-      ids: [5, 6, 7],
-      complete: false,
-    });
-    expect(await replay(app, { ...EARLIEST, fromTable: true }, 3)).toMatchObject({ ids: [1, 2] });
-    expect(await replay(app, { ...EARLIEST, fromTable: true })).toMatchObject({
-      ids: range(1, 7),
-      complete: true,
-      tableOrder: 'id',
-    });
-    expect(app.handled('hook')).toEqual(['false', 'true', 'true']);
+    expect(await replay(app, {}, 3)).toMatchObject({ ids: [1, 2] });
+    expect(await replay(app, {})).toMatchObject({ ids: range(1, 7), complete: true, tableOrder: 'id' });
 
     await app.sql('delete from outbox where id = 2');
-    expect(await replay(app, { ...EARLIEST, fromTable: true })).toMatchObject({ code: 'REPLAY_INCOMPLETE' });
+    expect(await replay(app, {})).toMatchObject({ code: 'REPLAY_INCOMPLETE', ids: [] });
+    expect(app.handled('hook')).toEqual(['true', 'true']);
+    expect(await replay(app, { allowIncomplete: true })).toMatchObject({
+      ids: [1, ...range(3, 7)],
+      complete: false,
+    });
+    expect(app.handled('hook')).toEqual(['true', 'true', 'false']);
   });
 });
 

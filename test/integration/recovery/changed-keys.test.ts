@@ -37,7 +37,7 @@ async function project(kind: DatabaseKind, ...flags: string[]): Promise<VerifyPr
   return app;
 }
 
-/** The keys that a replay clears. */
+/** The keys that a rebuild clears. */
 async function changedSince(
   app: VerifyProject,
   since: RebuildOptions['keysChangedSince'],
@@ -46,11 +46,7 @@ async function changedSince(
   await using pipeline = await defineWith(app, () => ({
     onReplayStart: ({ key }: { key: string }) => keys.push(key),
   }));
-  const replay = await pipeline.replay({
-    from: 'earliest',
-    keysChangedSince: since,
-    handler: () => undefined,
-  });
+  const replay = await pipeline.rebuild({ keysChangedSince: since, handler: () => undefined });
   expect(await replay.finished).toMatchObject({ complete: true });
   return keys.sort();
 }

@@ -86,8 +86,11 @@ test('a bookmark is refused once the events after it have expired', async () => 
   const fresh = await stage.deliver(['a']);
 
   await stage.expectRefusal({ from: { bookmark: 'old' } }, /history\.retention/);
-  await stage.expectRefusal({ from: 'earliest' }, /expired/);
-  expect(await stage.replayedIds({ from: 'earliest', allowIncomplete: true })).toEqual(fresh);
+  expect(await stage.define().previewReplay({ from: 'earliest' })).toMatchObject({
+    complete: false,
+    omissions: [expect.stringMatching(/expired/)],
+  });
+  expect(await stage.replayedIds({ from: 'earliest' })).toEqual(fresh);
   expect(await stage.define().bookmarks.diagnose()).toContainEqual(
     expect.objectContaining({ check: 'pipeline-bookmarks', result: 'warn' }),
   );

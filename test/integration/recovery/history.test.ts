@@ -38,7 +38,7 @@ describe.each(databaseKinds)('the history on %s', (kind) => {
 
   // history-chunks.test.ts reads checksums and payloads back from MariaDB.
   if (kind !== 'mariadb')
-    test('refuses deleted and changed rows before the hook runs, unless it keeps payloads', async () => {
+    test('refuses deleted and changed rows, in a rebuild before the hook runs, unless it keeps payloads', async () => {
       await using stage = await HistoryStage.create(kind);
       const [first, second] = await stage.deliver(['a', 'b']);
       await stage.define().bookmark('payloads');
@@ -48,6 +48,9 @@ describe.each(databaseKinds)('the history on %s', (kind) => {
 
       await stage.expectRefusal(EARLIEST, new RegExp(`Event ${String(first)} .* was deleted`));
       await stage.expectRefusal({ ...EARLIEST, key: 'b' }, /has changed/);
+      await using rebuilding = stage.rebuildable({ source: stage.releasedSource() });
+      await expect(rebuilding.rebuild({})).rejects.toMatchObject({ code: 'REPLAY_INCOMPLETE' });
+      expect(stage.clearings).toBe(0);
       expect(byKey(await stage.replay({ from: { bookmark: 'payloads' } }))).toEqual(
         byKey(stage.handled.filter(({ id }) => kept.includes(id))),
       );

@@ -42,11 +42,7 @@ function create(
 async function init(app: VerifyProject, ...flags: string[]): Promise<void> {
   await app.init('--payload', 'payload', ...flags);
   // A small window lets a small heap, and so fewer rows, show the same.
-  app.edit(
-    HANDLE,
-    `  window: { bytes: 2 ** 23 },
-  onReplayStart() {},\n${HANDLE}`,
-  );
+  app.edit(HANDLE, `  window: { bytes: 2 ** 23 },\n${HANDLE}`);
   app.edit(
     'export default',
     "if (process.env.PEAK) process.on('exit', () => console.error('peak', process.resourceUsage().maxRSS));\n$&",
@@ -99,6 +95,7 @@ function expectHandled(app: VerifyProject, ids = IDS, keys = KEYS): void {
 }
 
 async function expectRebuilds(app: VerifyProject): Promise<void> {
+  app.edit(HANDLE, `  onReplayStart() {},\n${HANDLE}`);
   await ends(start(app, 'rebuild --yes'));
   expectHandled(app);
   await ends(

@@ -124,7 +124,7 @@ describe.each(bothKinds)('with a history on %s', (kind) => {
   async function replay(stage: HistoryStage, request: ReplayOptions, hasLog: boolean) {
     const keys: string[] = [];
     const source = hasLog ? stage.source() : stage.releasedSource();
-    await using pipeline = stage.define({ source, concurrency: 1, onReplayStart: undefined });
+    await using pipeline = stage.define({ source, concurrency: 1 });
     const started = await pipeline.replay({
       handler: ({ key }: OutboxEvent) => void keys.push(key),
       ...request,
@@ -198,7 +198,7 @@ test('a dead letter, its discard mark and its entry have the time that earlier r
 
   const rebuilt = async (): Promise<string[]> => {
     const before = stage.handled.length;
-    await using pipeline = stage.define();
+    await using pipeline = stage.rebuildable();
     await (
       await pipeline.rebuild({})
     ).finished;

@@ -33,9 +33,12 @@ async function expire(app: VerifyProject): Promise<void> {
   await app.stop();
 }
 
-async function replay(app: VerifyProject, flags: string): Promise<ReplaySummary & { readonly code: number }> {
+async function rebuild(
+  app: VerifyProject,
+  flags: string,
+): Promise<ReplaySummary & { readonly code: number }> {
   writeFileSync(app.folder.file('handled'), '');
-  const { code, stdout, stderr } = await app.command(`replay --from earliest --yes --json ${flags}`);
+  const { code, stdout, stderr } = await app.command(`rebuild --yes --json ${flags}`);
   expect(stdout, stderr).not.toBe('');
   return { ...(JSON.parse(stdout) as ReplaySummary), code };
 }
@@ -133,7 +136,7 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
 
   // changed-keys.test.ts and rebuild.test.ts select the changed keys on MySQL.
   if (kind === 'postgres')
-    test('a replay of the changed keys rebuilds the whole ones, lists the others, and resumes', async () => {
+    test('a rebuild of the changed keys lists those that it leaves out, and resumes', async () => {
       await using app = await project(kind);
       await app.start();
       await app.insert([1], 'expired');
@@ -154,25 +157,28 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
       await owner.waitFor({ key: 'expired', id: 7, timeout: '1m' });
       await app.untilHandled(5, 6);
 
+      await owner.control.hold('expired');
       app.fail(6);
-      expect(await replay(app, '--keys-changed-since deploy')).toMatchObject({ code: 1, state: 'failed' });
+      expect(await rebuild(app, '--keys-changed-since deploy')).toMatchObject({ code: 1, state: 'failed' });
       expect((await owner.control.controls()).held.map(({ key }) => key)).toEqual([
+        'expired',
         `replay:${app.name}-replay:b`,
       ]);
       expect(ids(app, 'a')).toEqual([0, 3, 5]);
       app.fail();
-      expect(await replay(app, '--keys-changed-since deploy')).toMatchObject({
+      expect(await rebuild(app, '--keys-changed-since deploy')).toMatchObject({
         code: 5,
         complete: false,
         keyCounts: { total: 3, replayed: 2, incomplete: 1 },
         incompleteKeys: [{ key: 'expired' }],
       });
       expect(app.handled()).toEqual(['0', '4', '6']);
+      await owner.control.release('expired');
       expect((await owner.control.controls()).held).toEqual([]);
 
       await owner.stop();
       writeFileSync(app.folder.file('keys'), '\ufeffexpired\r\n\r\n');
-      expect(await replay(app, `--keys-file ${app.folder.file('keys')} --from-table`)).toMatchObject({
+      expect(await rebuild(app, `--keys-file ${app.folder.file('keys')} --from-table`)).toMatchObject({
         code: 0,
         complete: true,
       });

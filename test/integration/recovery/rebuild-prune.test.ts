@@ -45,7 +45,7 @@ async function failRebuild(
   const fail = (): never => {
     throw new PermanentError('fails');
   };
-  await using pipeline = stage.define({ handle: fail, handlers: { second: () => fail() } });
+  await using pipeline = stage.rebuildable({ handle: fail, handlers: { second: () => fail() } });
   await expect((await pipeline.rebuild(request)).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
 }
 
@@ -54,7 +54,7 @@ async function rebuiltIds(
   request: Parameters<Pipeline['rebuild']>[0] = {},
 ): Promise<string[]> {
   const ids: string[] = [];
-  await using pipeline = stage.define({ handle: ({ id }: OutboxEvent) => void ids.push(id) });
+  await using pipeline = stage.rebuildable({ handle: ({ id }: OutboxEvent) => void ids.push(id) });
   expect(await (await pipeline.rebuild({ ...request, restart: true })).finished).toMatchObject({
     complete: true,
   });
@@ -119,16 +119,17 @@ test.each([{}, { key: 'a' }, { handler: 'second' }])(
   },
 );
 
-test('a refused attempt to resume an abandoned rebuild does not stop pruning again', async () => {
+test('a refused attempt to resume a replay whose key was released does not stop pruning again', async () => {
   await using site = await expired('postgres');
   const { stage, owner, ids } = site;
   const fail = ({ id }: OutboxEvent): void => {
     if (id === ids[2]) throw new PermanentError('fails');
   };
   await using pipeline = stage.define({ handle: fail });
-  await expect((await pipeline.rebuild()).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
-  await owner.control.release(`replay:${stage.name}-replay`);
-  await expect(pipeline.rebuild()).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
+  const request = { from: 'earliest', fromTable: true, key: 'a' } as const;
+  await expect((await pipeline.replay(request)).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+  await owner.control.release(`replay:${stage.name}-replay:a`);
+  await expect(pipeline.replay(request)).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
   expect(await prune(owner)).toMatchObject({ figures: { rowsDeleted: 3 } });
 });
 
@@ -161,14 +162,14 @@ test('a rebuild waits for a deletion that is on its way, and then clears nothing
   let rebuild: Promise<unknown> = Promise.resolve();
   const source = pausingAt(stage.source(), 'remove', () => {
     rebuild = stage
-      .define()
+      .rebuildable()
       .rebuild({})
       .catch((error: unknown) => error);
     return waitUntil('the rebuild waits', () => stage.log.count('Waiting for pruning') > 0);
   });
   expect((await prune(stage.define({ source }))).figures.rowsDeleted).toBe(3);
   expect(await rebuild).toMatchObject({ code: 'REPLAY_INCOMPLETE' });
-  expect(stage.replaysStarted).toBe(0);
+  expect(stage.clearings).toBe(0);
 });
 
 test('a plain replay from the table keeps its rows', async () => {

@@ -132,7 +132,7 @@ describe.each(sourceKinds)('on %s, with discard marks as 0.4.0 wrote them, a reb
     await app.stop();
     await replace(5, 'unread');
 
-    const remedy = 'replay --key twice --from earliest --from-table --allow-incomplete';
+    const remedy = 'rebuild --key twice --allow-incomplete';
     for (const [scope, code] of [
       ['', 1],
       [' --key twice --key unread', 5],
@@ -212,10 +212,10 @@ test('what would stop a rebuild is found before the hook runs', async () => {
   for (const [line, code, text] of [
     ['replay --from deploy', 1, 'strandline rebuild'],
     ['replay --from earliest --type paid --handler second', 1, 'REPLAY_INCOMPLETE'],
-    ['replay --from earliest --key A', 1, 'no event'],
+    ['replay --from earliest --key a', 1, 'strandline rebuild --key a'],
     ['rebuild --key A', 5, 'no event'],
     ['rebuild', 1, 'holds the keys "a"'],
-    ['replay --from earliest', 1, 'holds the keys "a"'],
+    ['replay --from earliest', 1, 'REPLAY_REFUSED'],
     [`rebuild --keys-file ${app.folder.file('keys')}`, 1, 'empty'],
     ['rebuild --handler third', 1, 'no handler named'],
   ] as const) {
@@ -241,21 +241,8 @@ test('what would stop a rebuild is found before the hook runs', async () => {
   expect(projection(app, 'a')).toEqual([1, 2]);
 });
 
-test("with onPartialReplay: 'warn', a partial replay calls the hook, and warns", async () => {
-  await using app = await project('postgres');
-  app.edit("onPartialReplay: 'refuse'", "onPartialReplay: 'warn'");
-  const owner = await app.start();
-  await app.insert([1], 'a');
-  await owner.bookmark('deploy');
-  await app.insert([2], 'a');
-  await app.untilHandled(2);
-  const { code, stderr } = await run(app, 'replay --from deploy');
-  expect([code, stderr]).toEqual([0, expect.stringMatching(/Warning: .*onReplayStart runs/)]);
-  expect(projection(app, 'a')).toEqual([2]);
-});
-
 test.each(['', 'second'])(
-  'a replay that another has overtaken starts over, with the handler "%s"',
+  'a rebuild that another has overtaken starts over, with the handler "%s"',
   async (handler) => {
     await using app = await project('postgres');
     const flag = handler && ` --handler ${handler}`;
@@ -264,13 +251,13 @@ test.each(['', 'second'])(
     await app.untilHandled(3);
     await app.stop();
     app.fail(3);
-    const all = `replay --from earliest${flag}`;
+    const all = `rebuild${flag}`;
     expect((await run(app, all)).code).toBe(1);
     expect((await run(app, all)).code).toBe(1);
     expect(app.handled(`${handler}*`)).toEqual(['0']);
     app.fail();
     if (handler === '')
-      expect((await run(app, 'rebuild --key a --restart')).stderr).toContain('holds other keys');
+      expect((await run(app, 'rebuild --key a --restart')).stderr).toContain('It holds all keys.');
     expect((await run(app, `rebuild --key a --as other${flag}`)).code).toBe(0);
     expect((await run(app, all)).code).toBe(0);
     expect(projection(app, 'a', handler)).toEqual([1, 2, 3]);
@@ -302,7 +289,7 @@ test('events that a second snapshot has repeated are rebuilt once', async () => 
   await app.command('offsets reset --yes');
   await app.deliver([9]);
   expect(projection(app, 'k0')).toEqual([3, 6, 3, 6, 9]);
-  for (const line of ['rebuild', 'rebuild --key k0', 'replay --from earliest']) {
+  for (const line of ['rebuild', 'rebuild --key k0']) {
     const { code, stderr } = await run(app, line);
     expect([line, code, projection(app, 'k0')], stderr).toEqual([line, 0, [3, 6, 9]]);
   }
@@ -360,7 +347,7 @@ test('a half rebuilt key that has lost a row stays held, and the others are fini
   for (const flag of ['', ' --restart']) {
     const { code, stderr } = await run(app, line + flag);
     expect([code, projection(app, 'k1')]).toEqual([1, [1, 4]]);
-    expect(stderr.includes('continues it')).toBe(flag === '');
+    expect(stderr.includes('is continued')).toBe(flag === '');
   }
   expect((await app.command(`keys release replay:${app.name}-replay:k2`)).code).toBe(0);
   expect(await run(app, line)).toMatchObject({ code: 5, incompleteKeys: [{ key: 'k2' }] });

@@ -17,7 +17,6 @@ type Options = Parameters<HistoryStage['define']>[0];
 type Outcome = Partial<ReplaySummary> & { ids: string[]; cleared: (string | undefined)[]; refusal?: string };
 
 const EARLIEST = { from: 'earliest' } as const;
-const STRICT = { onPartialReplay: 'refuse' } as const;
 
 /** Replays one event at a time into a separate handler. A request without `from` is a rebuild. */
 async function run(
@@ -29,7 +28,7 @@ async function run(
   const handler = ({ id }: OutboxEvent): void => void outcome.ids.push(id);
   await using pipeline = stage.define({
     concurrency: 1,
-    onReplayStart: ({ key }) => void outcome.cleared.push(key),
+    onReplayStart: 'from' in request ? undefined : ({ key }) => void outcome.cleared.push(key),
     ...options,
   });
   try {
@@ -120,8 +119,12 @@ describe.each(sourceKinds)('on %s', (kind) => {
     const whole = { ids, complete: true, omissions: [] };
 
     expect(await run(stage, { ...EARLIEST, key: 'new' })).toMatchObject(whole);
-    expect(await run(stage, { ...EARLIEST, key: 'new' }, { onReplayStart: undefined })).toMatchObject(whole);
-    expect(await run(stage, { ...EARLIEST, key: 'old' })).toMatchObject(refused(/--from-table/));
+    expect(await run(stage, { key: 'new' })).toMatchObject({ ...whole, cleared: ['new'] });
+    expect(await run(stage, { ...EARLIEST, key: 'old' })).toMatchObject({
+      ids: [later],
+      complete: false,
+      omissions: [expect.stringMatching(/--from-table/)],
+    });
     expect(await run(stage, { key: 'old' })).toMatchObject({ ids: [...old, later], complete: true });
 
     await stage.sql(`delete from outbox where id = ${old[0] ?? ''}`);
@@ -131,7 +134,10 @@ describe.each(sourceKinds)('on %s', (kind) => {
     await owner.stop();
     for (const fromTable of [false, true]) {
       expect(await run(stage, { ...EARLIEST, key: 'new', fromTable })).toMatchObject(whole);
-      expect(await run(stage, { ...EARLIEST, key: 'old', fromTable })).toMatchObject(refused(/./));
+      expect(await run(stage, { ...EARLIEST, key: 'old', fromTable })).toMatchObject({
+        complete: false,
+        omissions: [expect.stringMatching(/deleted/)],
+      });
     }
     expect(await run(stage, { keys: ['old', 'new'] })).toMatchObject({
       ...listed('old', /deleted/),
@@ -215,14 +221,14 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect(await run(late, {})).toMatchObject({ ids: all, complete: true, tableOrder: 'id' });
   });
 
-  test('a history that was turned on later refuses a rebuild, and names no flag of rebuild', async () => {
+  test('a history that was turned on later refuses a rebuild, unless that may be incomplete', async () => {
     await using stage = await stageOn(kind);
     const ids = [...(await stage.deliver(['a'], stage.unrecorded)), ...(await stage.deliver(['a']))];
     const fromTable = { ...EARLIEST, fromTable: true };
 
     expect(await run(stage, fromTable)).toMatchObject({ ids, complete: false });
-    expect(await run(stage, fromTable, STRICT)).toMatchObject(refused(/may have been deleted/));
-    expect(await run(stage, { ...fromTable, allowIncomplete: true }, STRICT)).toMatchObject({ ids });
+    expect(await run(stage, {})).toMatchObject(refused(/may have been deleted/));
+    expect(await run(stage, { allowIncomplete: true })).toMatchObject({ ids, cleared: [undefined] });
     expect(await run(stage, { key: 'a' })).toMatchObject({
       ...listed('a', /may have been deleted.*#keys-that-cannot-be-rebuilt/),
       cleared: [],

@@ -18,7 +18,8 @@ type Options = { readonly [Name in keyof PipelineOptions]?: PipelineOptions[Name
 
 /** An outbox whose pipelines record a history in its database, and the events that they have handled. */
 export class HistoryStage extends Stage<[options?: Options]> {
-  replaysStarted = 0;
+  /** The calls of the hook that `rebuildable` adds. */
+  clearings = 0;
 
   private constructor(
     readonly kind: DatabaseKind,
@@ -68,12 +69,14 @@ export class HistoryStage extends Stage<[options?: Options]> {
       deadLetters: this.store(),
       commitInterval: 10,
       handle: this.record,
-      // The hook clears nothing, so any part of the log may be replayed.
-      onPartialReplay: 'warn',
-      onReplayStart: () => (this.replaysStarted += 1),
       ...options,
     } as PipelineOptions);
     return this.keep(pipeline);
+  }
+
+  /** With the hook that a rebuild needs, and that a replay is refused for. */
+  rebuildable(options: Options = {}): Pipeline {
+    return this.define({ onReplayStart: () => (this.clearings += 1), ...options });
   }
 
   /** Inserts a row for each key, and returns their ids. */
@@ -120,12 +123,10 @@ export class HistoryStage extends Stage<[options?: Options]> {
   }
 
   async expectRefusal(request: ReplayOptions, message: RegExp, options?: Options): Promise<void> {
-    const started = this.replaysStarted;
     await expect(this.replay(request, options)).rejects.toMatchObject({
       code: 'REPLAY_INCOMPLETE',
       message: expect.stringMatching(message) as string,
     });
-    expect(this.replaysStarted).toBe(started);
   }
 }
 

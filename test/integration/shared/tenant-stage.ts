@@ -108,7 +108,6 @@ export class TenantStage extends Stage<[source?: SourceOptions, options?: Partia
       ...this.shared,
       commitInterval: 10,
       handle: this.record,
-      onReplayStart: () => undefined,
       ...options,
     });
     this.#failure = null;

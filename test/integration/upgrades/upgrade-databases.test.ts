@@ -114,7 +114,7 @@ describe.each(releases())('release %s', (release) => {
         expect(deliveries).toEqual(expect.arrayContaining([...golden.deliveries]));
         expect(effects).toEqual(['new']);
 
-        // An interrupted replay resumes only if the same request gives the same text.
+        // An interrupted replay resumes only if the same request gives the same text. Only a new one is marked as a replay.
         const replay = await upgraded.replay({
           ...REPLAY,
           handler: () => Promise.reject(new Error('interrupted')),
@@ -125,7 +125,7 @@ describe.each(releases())('release %s', (release) => {
         // Older releases saved the key itself, which is now saved as a digest.
         const settings = { name: PIPELINE, logKeys: 'hashed', deadLetters: undefined } as const;
         const hasKey = range.asked.includes(JSON.stringify(REPLAY.key));
-        expect(asked.replace(after, range.after)).toBe(
+        expect(asked.replace(after, range.after).replace(',"replay":true', '')).toBe(
           hasKey ? comparableRequest('', range.asked, settings) : range.asked,
         );
 

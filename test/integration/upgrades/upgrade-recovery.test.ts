@@ -53,7 +53,7 @@ describe.each(releases('yaml'))('release %s', (release) => {
 
     test('a new key is replayed whole although other events have expired', async () => {
       const golden = await restored(kind, replaying);
-      await using pipeline = golden.define({ onReplayStart: () => undefined });
+      await using pipeline = golden.define();
       await pipeline.start();
       await pipeline.control.resume();
       await golden.insert({ 11: 'new', 12: 'new' });
@@ -61,17 +61,21 @@ describe.each(releases('yaml'))('release %s', (release) => {
       const handler = (): void => undefined;
       const options = { from: 'earliest', key: 'new', handler, as: 'new' } as const;
       expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete: true });
-      await expect(pipeline.replay({ ...options, key: 'b' })).rejects.toMatchObject({
-        code: 'REPLAY_INCOMPLETE',
+      expect(await (await pipeline.replay({ ...options, key: 'b' })).finished).toMatchObject({
+        complete: false,
       });
 
       // The earlier release noted no deletions, so a table without its first row may have lost the rows of any key.
       const complete = release !== '453ab46';
       await golden.db.run('delete from outbox where id = 1');
-      if (complete)
-        expect(await (await pipeline.replay(options)).finished).toMatchObject({ events: 2, complete });
-      else await expect(pipeline.replay(options)).rejects.toThrow('version 0.2.0 has expired their events');
-      const rebuild = await pipeline.rebuild({ key: 'new', handler, as: 'new' });
+      const omissions = complete ? [] : [expect.stringContaining('version 0.2.0 has expired their events')];
+      expect(await (await pipeline.replay(options)).finished).toMatchObject({
+        events: 2,
+        complete,
+        omissions,
+      });
+      await using rebuilding = golden.rebuildable();
+      const rebuild = await rebuilding.rebuild({ key: 'new', handler, as: 'new' });
       expect(await rebuild.finished).toMatchObject({ events: complete ? 2 : 0, complete });
     });
 

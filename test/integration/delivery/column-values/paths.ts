@@ -124,8 +124,6 @@ export class Paths implements AsyncDisposable {
       log: this.log,
       handle: (event: OutboxEvent) => void events.push(event),
       onUndeliverable: 'stop',
-      onPartialReplay: 'warn',
-      onReplayStart: () => undefined,
     });
     pipeline.finished.catch(() => undefined);
     this.#pipelines.push(pipeline);
