@@ -48,6 +48,7 @@ const EXAMPLES: Required<Pick<InstanceDetails, Exclude<OptionalField<InstanceDet
   },
   sqlStoreUnwritable: true,
   inboxUnavailable: true,
+  halfRebuilt: true,
   throttled: true,
   outageError: { name: 'Error', code: null, message: 'unreachable' },
   givesUp: 'always',
