@@ -1172,8 +1172,8 @@ const projections: readonly Mutation[] = [
   {
     name: 'a rebuild waits for an end that a failover has lost',
     file: 'recovery/history/open-log.js',
-    line: 'if (!isLost)',
-    becomes: 'if (true)',
+    line: 'await requireEnd(source, request, end, log.identity);',
+    becomes: '',
   },
   {
     name: 'a restarted rebuild leaves out the entries that its pin has kept',

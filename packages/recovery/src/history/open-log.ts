@@ -1,4 +1,4 @@
-import type { LogReader, LogReaderRequest, OffsetSeed, Source } from '@strandline/core';
+import type { LogReader, LogReaderRequest, OffsetSeed, Source, SourceIdentity } from '@strandline/core';
 import { isDiscarded, isSameServer, PipelineError } from '@strandline/delivery';
 
 /** Opens the log for a replay that reads up to `end`. Throws if a failover has lost that end, because the reader would wait for it. */
@@ -8,11 +8,24 @@ export async function openUpTo(
   end: OffsetSeed,
 ): Promise<LogReader> {
   const log = await source.reader(request);
-  const isLost =
-    !isSameServer(log.identity, end.identity) && (await isDiscarded(source, request, end).catch(() => true));
-  if (!isLost) return log;
-  await log.close();
-  throw rangeChangedError('A failover has discarded the end of the range.');
+  try {
+    await requireEnd(source, request, end, log.identity);
+    return log;
+  } catch (error) {
+    await log.close();
+    throw error;
+  }
+}
+
+/** Throws `REPLAY_INCOMPLETE` if the end of a range was fixed on a former server, and the present one lacks it. */
+export async function requireEnd(
+  source: Source,
+  request: Omit<LogReaderRequest, 'from'>,
+  end: OffsetSeed,
+  present: SourceIdentity,
+): Promise<void> {
+  if (!isSameServer(present, end.identity) && (await isDiscarded(source, request, end).catch(() => true)))
+    throw rangeChangedError('A failover has discarded the end of the range.');
 }
 
 export function rangeChangedError(problem: string): PipelineError {

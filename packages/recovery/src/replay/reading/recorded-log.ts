@@ -15,6 +15,7 @@ import {
   type PipelineConfig,
   type PipelineError,
 } from '@strandline/delivery';
+import { requireEnd } from '../../history/open-log.js';
 import { Pin } from '../../history/pin.js';
 import { Restorer } from '../../history/restore.js';
 import { hasFinished } from '../../history/spans.js';
@@ -149,6 +150,9 @@ export async function openPinned(
       if (attempt === 1) await pin.take(request.opening.signal);
       else kept = await keepLog(request);
       const state = attempt === 1 ? inspected : await request.source.inspect(request.opening);
+      // The log may be gone because of a failover. The new timeline would then take the former server's end for its own.
+      const end = { identity: inspected.identity, watermark: range.until };
+      await requireEnd(request.source, request.opening, end, state.identity);
       return await openRange(await Timeline.read(request, state), range, pin, kept, attempt === 1);
     } catch (error) {
       await kept?.close();
