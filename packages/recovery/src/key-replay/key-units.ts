@@ -183,16 +183,28 @@ export class KeyUnits implements Units {
         'Run the same replay again. It starts over.',
       );
     await this.#group?.handover?.save((key) => !plan.pending.has(key));
-    const starts = this.#group?.starts;
-    if (starts !== undefined)
-      await unmarkRebuilt(
-        config,
-        request,
-        (key) => key !== null && starts.isIntact(key) && !plan.pending.has(key),
-      );
+    await this.#confirmFinished();
     await plan.save();
     this.#isSaved = true;
   };
+
+  /**
+   * Removes the marks of the finished keys that are still held. Throws `REPLAY_TAKEN` if an operator has released them since the
+   * last check, because live events may then have come between the replayed ones. A key that this replay has released is no longer
+   * its concern: another rebuild may have cleared and abandoned it.
+   */
+  async #confirmFinished(): Promise<void> {
+    const { config, request, plan } = this.#options;
+    const { keys = [], starts, hold } = this.#group ?? {};
+    const finished = new Set(
+      keys.filter(
+        (key) => starts?.isIntact(key) === true && !plan.pending.has(key) && hold?.has(key) === true,
+      ),
+    );
+    if (finished.size === 0) return;
+    await hold?.confirm();
+    await unmarkRebuilt(config, request, (key) => key !== null && finished.has(key));
+  }
 
   readonly #claim: KeyGroupOptions['claim'] = async ({ watermark, identity }, until) => {
     const { config, request, plan } = this.#options;

@@ -3,7 +3,6 @@ import { Pin } from '../history/pin.js';
 import { listsOf } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
 import { inSnapshotError, neverRan } from '../replay/report/incomplete.js';
-import { takesHolds } from '../replay/request/options.js';
 import type { ReplayPlan } from '../replay/request/plan.js';
 import { planChanged } from '../replay/request/plan-terms.js';
 import { tableStart } from '../replay/reading/recorded-log.js';
@@ -31,7 +30,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
   await lock?.free();
   const heldKeys = (covers: (key: string) => boolean): Promise<Set<string>> =>
     keysLeftHeld(config, request, (key) => key !== undefined && covers(key));
-  const held = takesHolds(request) ? await heldKeys(() => true) : new Set<string>();
+  const held = await heldKeys(() => true);
   const epoch = lock === null ? null : ((await config.offsets.load(request.name))?.epoch ?? 0);
   const pin = new Pin(history, config.name, request.name, log);
   const release = (): Promise<void> => pin.release();

@@ -8,7 +8,7 @@ import type { LiveHold } from './holds/live-hold.js';
 import { forgetOffset } from './reading/open-replay.js';
 import type { OpenedWork } from './work/open-work.js';
 import { announceHolds, keysHeldIn } from './holds/operator-holds.js';
-import { obeysHolds, takesHolds } from './request/options.js';
+import { obeysHolds } from './request/options.js';
 import { clearsKeys } from './request/plan-terms.js';
 import { savedRange } from './request/range.js';
 import { RefusedEvents } from './handover/refused-events.js';
@@ -124,6 +124,8 @@ class SingleUnit implements Units, Unit {
     const { config, request } = this.#replay;
     this.refused?.refuse();
     await this.handover?.save();
+    // An operator may have released the keys since the last check, so that live events came between the replayed ones.
+    await this.hold?.confirm();
     await unmarkRebuilt(config, request, (key) => key === (request.filter.key ?? key));
     this.isDone = true;
   }
@@ -164,7 +166,7 @@ async function holdFor({
   log,
 }: UnitsRequest): Promise<LiveHold | null> {
   const { to, filter } = request;
-  if (takesHolds(request)) await keysLeftHeld(config, request, (held) => held === (filter.key ?? held));
+  await keysLeftHeld(config, request, (held) => held === (filter.key ?? held));
   if (holdOf === null) return null;
   if (request.isLive && inbox?.coverage !== 'all' && (to !== 'now' || filter.type !== undefined))
     log.warn(

@@ -297,6 +297,11 @@ export class LiveHold {
     }
   }
 
+  /** Whether the key has an entry that `releaseKeys` has not removed. */
+  has(key: string): boolean {
+    return this.#entries.has(key);
+  }
+
   /** Lets the live events of some of the keys run again. */
   async releaseKeys(keys: readonly string[]): Promise<void> {
     const { live, request } = this.#options;

@@ -97,7 +97,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
   const unfinished = saved === null ? null : savedRange(saved, request.name);
   const resumed = request.restart ? null : unfinished;
   if (resumed !== null && resumed.asked !== comparableRequest(resumed.asked, asked.text, config))
-    throw await unfinishedError(config, request, saved);
+    throw await unfinishedError(config, request, saved, true);
   const opening: Omit<LogReaderRequest, 'from'> = { pipeline: config.name, signal, log };
   const server = isBlind ? undefined : await checkpointsOf(config)?.server?.();
   // Resume only an attempt that has saved progress. An attempt that never began has not kept its keys held, so its

@@ -16,7 +16,7 @@ import { KEY_FINDINGS, KEY_PLAN } from '../../ledger/records.js';
 import { noteOf } from '../request/hold-note.js';
 import { releaseOf } from '../report/advice.js';
 import { commandLineOf, NAMED_KEYS, replayCommand, type CommandLine } from '../request/command.js';
-import type { ReplayRequest } from '../request/options.js';
+import { takesHolds, type ReplayRequest } from '../request/options.js';
 import { isReplayOffset, savedRange, type ReplayRange } from '../request/range.js';
 
 /*
@@ -29,9 +29,16 @@ import { isReplayOffset, savedRange, type ReplayRange } from '../request/range.j
 const LISTED = 5;
 
 /** The holds of the run with this name, whichever handler it calls. */
-export async function holdsOf({ name, offsets }: PipelineConfig, replay: string): Promise<ReplayHold[]> {
-  const controls = await Promise.all([name, name + NAMED_HANDLERS].map((one) => offsets.controls.load(one)));
-  return controls.flatMap((one) => replayHolds(one)).filter((hold) => hold.replay === replay);
+export async function holdsOf(config: PipelineConfig, replay: string): Promise<ReplayHold[]> {
+  return (await Promise.all(['', NAMED_HANDLERS].map((suffix) => holdsIn(config, suffix, replay)))).flat();
+}
+
+async function holdsIn(
+  { name, offsets }: PipelineConfig,
+  suffix: string,
+  replay: string,
+): Promise<ReplayHold[]> {
+  return replayHolds(await offsets.controls.load(name + suffix)).filter((hold) => hold.replay === replay);
 }
 
 /** The range of the unfinished run with this name, in any partition. Throws `REPLAY_NAME` for the offset of a pipeline. */
@@ -62,14 +69,14 @@ export async function keysLeftHeld(
   covers: (key: string | undefined) => boolean,
 ): Promise<Set<string>> {
   const { name, mode, former, handlerName, isLive } = request;
-  const { held } = await config.offsets.controls.load(isLive ? config.name : config.name + NAMED_HANDLERS);
-  const holds = replayHolds({ held }).filter(({ replay }) => replay === name);
+  const [live, named] = await Promise.all([holdsIn(config, '', name), holdsIn(config, NAMED_HANDLERS, name)]);
+  const [holds, foreign] = isLive ? [live, named] : [named, live];
   const isCovered = ({ key, entry }: ReplayHold): boolean => {
     const note = noteOf(entry);
     const canFinish = mode === 'rebuild' || former !== undefined || note?.strict !== true;
-    return covers(key) && canFinish && (isLive || note?.handler === handlerName);
+    return takesHolds(request) && covers(key) && canFinish && (isLive || note?.handler === handlerName);
   };
-  if (holds.every(isCovered)) return new Set(holds.flatMap(({ key }) => key ?? []));
+  if (foreign.length === 0 && holds.every(isCovered)) return new Set(holds.flatMap(({ key }) => key ?? []));
   throw await unfinishedError(config, request, await config.offsets.load(name));
 }
 
@@ -85,14 +92,21 @@ const askedSchema = z.object({
   keysChangedSince: z.string().optional(),
 });
 
-/** The refusal of a request that would be mixed into the unfinished run. It names the command that finishes that run. */
+/**
+ * The refusal of a request that would be mixed into the unfinished run. It names the command that finishes that run.
+ *
+ * @param hasPlacedHold the request may have a hold of its own by now, which has not joined the queue
+ */
 export async function unfinishedError(
   config: PipelineConfig,
   request: ReplayRequest,
   saved: Offset | null,
+  hasPlacedHold = false,
 ): Promise<PipelineError> {
   const { name } = request;
-  const holds = await holdsOf(config, name);
+  const holds = (await holdsOf(config, name)).filter(
+    ({ entry }) => !hasPlacedHold || noteOf(entry)?.queued === true,
+  );
   const theirs = await unfinishedLine(config, name, saved, holds);
   const ours = commandLineOf(request);
   const command = (line: CommandLine): ReturnType<typeof replayCommand> => replayCommand(line, config.name);
@@ -159,7 +173,9 @@ async function unfinishedLine(
     keys,
     since: asked.keysChangedSince && point(asked.keysChangedSince),
     fromTable: asked.fromTable,
-    allowIncomplete: note?.allowIncomplete,
+    // Beside the hook, a replay runs only with this option.
+    allowIncomplete:
+      note?.allowIncomplete ?? (range.mode === 'replay' && config.code.current?.onReplayStart !== undefined),
   };
 }
 
