@@ -80,7 +80,7 @@ export async function beginNoting(
   const known = state && notedSince(ledger, state.epoch);
   // The claim may fail, and the history then keeps the epoch that it has.
   const epochs = state === null || known === null ? [epoch] : [state.epoch, epoch];
-  await ledger.set(LATE_SINCE, { since: state === null ? 0 : (known ?? Date.now()), epochs });
+  await ledger.set(LATE_SINCE, { since: known ?? Date.now(), epochs });
   return new LateEvents(lists, pipeline);
 }
 
@@ -93,7 +93,7 @@ export function notedSince(ledger: Ledger, epoch: number): number | null {
 /** The ids of the late events that were handled at this time or later, in pages, some more than once. */
 export async function* lateIds(ledger: Ledger, since: number): AsyncGenerator<readonly string[]> {
   for (const [name, until] of ledger.each(LATE))
-    if ((until ?? Infinity) > since)
+    if (until > since)
       for await (const page of ledger.list(LATE, name).pages())
         yield page.flatMap(([at, id]) => (at >= since ? id : []));
 }
@@ -106,5 +106,5 @@ export async function expireLateEvents(
 ): Promise<void> {
   const ledger = await Ledger.read(lists, pipeline);
   for (const [name, until] of ledger.each(LATE))
-    if ((until ?? 0) < Date.now() - retention) await ledger.list(LATE, name).remove();
+    if (until < Date.now() - retention) await ledger.list(LATE, name).remove();
 }

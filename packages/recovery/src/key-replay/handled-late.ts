@@ -6,6 +6,7 @@ import { Ledger } from '../ledger/ledger.js';
 
 const ADVICE = 'To be certain, use a bookmark from before that time, or take all keys.';
 const NOT_NOTED = `An earlier release has run since that time. It did not record which parked, held or retrying keys it handled, so those may be left out. ${ADVICE}`;
+const EXPIRED = `That time is past history.retention, so keys whose earlier events were still waiting then may be left out. ${ADVICE}`;
 const NO_KEY = `An event was handled since that time whose key is unknown, because its entry has expired and its row is gone. ${ADVICE}`;
 
 /** The keys of the events that were handled late, at a time or after it. `doubts` says why keys may be missing. */
@@ -21,6 +22,8 @@ export async function keysHandledLate(
   const isNoted = (notedSince(ledger, state?.epoch ?? 0) ?? Infinity) <= since;
   // If every event was recorded after that time, all keys are selected anyway.
   const doubts = isNoted || (await timeline.oldest(since - LATE_AFTER)).isOrigin ? [] : [NOT_NOTED];
+  // An event that committed before that time and was read after it is not late, and is found only by its entry.
+  if (since < Date.now() - history.retention && !(await timeline.oldest(0)).isOrigin) doubts.push(EXPIRED);
   const keys = new Set<string>();
   const expired = new Set<string>();
   for await (const ids of lateIds(ledger, since)) {

@@ -367,7 +367,7 @@ export const BACKLOG = kind('backlog:', {
  * By a random id, the events that were handled late, each with the time. The note is a time before which all of them lie. Times are
  * Unix milliseconds. See `history/late-keys.ts`. The owner, 0.8.0.
  */
-export const LATE = kind('late:', { note: COUNT, item: json(z.tuple([number, text])) });
+export const LATE = kind('late:', { note: json(number), item: json(z.tuple([number, text])) });
 /** From when the `LATE` lists are complete, as long as the history's last owner has one of these epochs. The owner, 0.8.0. */
 export const LATE_SINCE = kind('late since', {
   note: orNull(json(z.object({ since: number, epochs: z.array(number) }))),
