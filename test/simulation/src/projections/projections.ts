@@ -2,6 +2,7 @@ import { tally } from '../figures.js';
 import { isSharingSeed } from '../sharing-scenario.js';
 import { Simulation } from '../simulation.js';
 import { FOUND_REBUILDS } from './rebuilds/found.js';
+import { withLateEvents, withOperators } from './rebuilds/operators.js';
 import {
   rebuildScenarioOf,
   withLosses,
@@ -19,7 +20,7 @@ type Scenario = ProjectionScenario | RebuildScenario;
 /**
  * Even seeds play `waitFor`, replays of several keys and `startFrom`, with crashes, parked keys and an expiring history. Odd seeds
  * play rebuilds among other commands of an operator, every second one with lost logs or pruning, every third with slow commits,
- * and every fifth with routes.
+ * and every fifth with routes. Of seven, two have events that are handled late, and four have plans and abandoned runs.
  */
 export const projections = new Simulation<Scenario>({
   runs: { default: 2_000, mutant: 300 },
@@ -92,10 +93,15 @@ export const projections = new Simulation<Scenario>({
   ],
   scenarioOf: (seed) => {
     if (seed % 2 === 0) return projectionScenarioOf(seed);
-    const drawn = seed % 5 === 2 ? withRoutes(rebuildScenarioOf(seed)) : rebuildScenarioOf(seed);
-    const base = isSharingSeed(seed) ? withSharedTransactions(drawn) : drawn;
-    const scenario = seed % 4 === 1 ? withLosses(base) : base;
-    return seed % 3 === 0 ? withSlowCommits(scenario) : scenario;
+    const variants = [
+      seed % 5 === 2 && withRoutes,
+      isSharingSeed(seed) && withSharedTransactions,
+      seed % 4 === 1 && withLosses,
+      seed % 3 === 0 && withSlowCommits,
+      seed % 7 < 2 && withLateEvents,
+      [1, 2, 4, 6].includes(seed % 7) && withOperators,
+    ];
+    return variants.reduce((scenario, vary) => (vary ? vary(scenario) : scenario), rebuildScenarioOf(seed));
   },
   worldOf: (scenario, trace) =>
     'handlers' in scenario ? new RebuildWorld(scenario, trace) : new ProjectionWorld(scenario, trace),

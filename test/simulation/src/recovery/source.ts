@@ -15,7 +15,7 @@ import type {
 import { gapOf, GONE, lastEventOf, relate, resumePoint, sourceError, UNAVAILABLE } from './continuity.js';
 import { Cursor } from './cursor.js';
 import { outboxPruner, outboxReader } from './outbox.js';
-import { compare, pointOf, positionOf } from './positions.js';
+import { COMMIT, compare, endOf, pointOf, positionOf } from './positions.js';
 import type { Link, Process } from './process.js';
 import { Stream } from './stream.js';
 import type { World } from './world.js';
@@ -62,6 +62,9 @@ export class RecoverySource implements Source {
   async reader(request: LogReaderRequest): Promise<LogReader> {
     await this.#process.wait();
     const start = this.#startOf(request);
+    const { database, scenario } = this.#world;
+    const isFromTime = typeof request.from === 'object' && 'time' in request.from;
+    const isWhole = scenario.setup.log === 'binlog' && database.isWhole;
     const cursor = new Cursor(this.#world, this.#process, start);
     const close = (): Promise<void> => {
       cursor.close();
@@ -71,8 +74,11 @@ export class RecoverySource implements Source {
     const aborted = (): void => void close();
     request.signal.addEventListener('abort', aborted);
     return {
-      identity: this.#world.database.identity,
+      identity: database.identity,
       start: positionOf(start),
+      ...(isFromTime &&
+        start === database.earliest(request.pipeline) &&
+        !isWhole && { mayLackEarlier: true }),
       async *read() {
         yield* cursor.batches();
         if (!cursor.isClosed) throw sourceError(UNAVAILABLE, 'The connection has broken.');
@@ -214,7 +220,8 @@ export class RecoverySource implements Source {
     return { identity: database.identity, watermark: positionOf(point), completed: [] };
   }
 
-  #startOf({ pipeline, from }: LogReaderRequest): number {
+  #startOf(request: LogReaderRequest): number {
+    const { pipeline, from } = request;
     const { database } = this.#world;
     if (from === 'now') return database.end;
     if (from === 'earliest') {
@@ -222,7 +229,11 @@ export class RecoverySource implements Source {
       if (earliest === null) throw sourceError(GONE, 'There is no slot.');
       return earliest;
     }
-    if ('time' in from) throw new Error('the simulated log cannot be read from a time');
+    if ('time' in from) {
+      const earliest = this.#startOf({ ...request, from: 'earliest' });
+      const before = database.contents.log.findLast(({ time }) => time < Date.parse(from.time));
+      return Math.max(earliest, endOf(Math.floor((before?.point ?? 0) / COMMIT)));
+    }
     // Like the real readers, it begins at a fork that has discarded only idle progress.
     return resumePoint(database, pipeline, { identity: from.identity, watermark: from.after });
   }

@@ -21,6 +21,7 @@ import type { World } from '../../recovery/world.js';
 import { LONG_RETENTION, SHORT_RETENTION } from '../application.js';
 import type { Instance } from '../supervisor.js';
 import type { Command, Handlers, RebuildScenario } from './scenario.js';
+import { Clearances } from './clearances.js';
 import { PrunedSource } from './pruned-source.js';
 import { paceOf, SharedTransaction } from './shared-transaction.js';
 import { Table, type Caller, type Facts } from './table.js';
@@ -32,6 +33,8 @@ export interface Probe {
   called(): void;
   /** Whether the handler fails for a row that it could handle elsewhere. */
   fails(row: Row): boolean;
+  /** Whether the hook fails, after it has cleared these keys. */
+  hookFails(keys: readonly string[]): boolean;
 }
 
 const BATCHES = { key: { max: 3 }, across: { across: 'keys', max: 4 } } as const;
@@ -43,6 +46,9 @@ export class Application {
   readonly deliveredLive = new Map<Row, Caller>();
   /** How often a rebuild has done that. */
   handedOver = 0;
+  /** The events that the live pipeline has given the handler, with their wall time. */
+  readonly liveCalls: { readonly row: Row; readonly time: number }[] = [];
+  readonly clearances: Clearances;
   readonly #world: World;
   readonly #facts: Facts;
   readonly #handlers: Handlers;
@@ -56,6 +62,7 @@ export class Application {
     this.#facts = facts;
     this.#handlers = scenario.handlers;
     this.#scenario = scenario;
+    this.clearances = new Clearances(facts);
     this.tables = { live: new Table(facts), named: new Table(facts) };
   }
 
@@ -128,12 +135,16 @@ export class Application {
     return this.tables[target].exclusively(keys, process, async () => {
       await process.wait();
       this.#world.say(() => `${process.name} CLEARS ${target} ${keys.join(', ')}`);
-      for (const one of keys) this.tables[target].clear(one, { process, replay });
+      for (const one of keys) {
+        this.clearances.check(target, one, { process, replay });
+        this.tables[target].clear(one, { process, replay });
+      }
       await process.wait();
+      if (probe?.hookFails(keys) === true) throw new Error('The simulated hook has failed.');
     });
   }
 
-  /** The effects and the inbox's records of a call are one transaction. */
+  /** The effects and the inbox's records of a call are one transaction. A replay has none, since it would count events twice. */
   #handle(
     target: Target,
     events: readonly OutboxEvent[],
@@ -151,8 +162,13 @@ export class Application {
     if (this.#handlers.share === true && ctx.attempt > 1)
       this.#facts.broken('an event has spent an attempt without failing', `key ${keys.join()}`);
     probe?.called();
-    return this.tables[target].exclusively(keys, process, async () => {
+    if (ctx.pipeline === PIPELINE)
+      for (const event of events) this.liveCalls.push({ row: this.#rowOf(event), time: world.clock.wall });
+    const isReplay = ctx.pipeline !== PIPELINE && ctx.replayRun?.isRebuild !== true;
+    // A replay through a named handler holds no keys.
+    return this.tables[target].exclusively(isReplay && target === 'named' ? [] : keys, process, async () => {
       await process.wait(process.between(0, world.scenario.setup.slowest));
+      if (isReplay) return;
       if (shared?.abandons(keys) === true) {
         await process.wait(process.between(0, 300));
         return;

@@ -21,6 +21,8 @@ export interface Attempted {
   /** The value is null if Ctrl-C came while the run was opening. */
   readonly outcome: Outcome<ReplaySummary | null>;
   readonly process: Process;
+  /** The keys for which the hook has failed. */
+  readonly failedKeys: readonly string[];
 }
 
 /** Runs a rebuild or replay in a process of its own, until it ends or is interrupted. */
@@ -32,6 +34,7 @@ export async function attempt(
   const state: { calls: number; replay?: Replay; failing?: Row; isStopped?: true; isKilled?: true } = {
     calls: 0,
   };
+  const failedKeys: string[] = [];
   let kill = (): void => undefined;
   const killed = new Promise<Outcome<null>>((resolve) => {
     kill = () => {
@@ -39,7 +42,7 @@ export async function attempt(
     };
   });
   const interrupt = (): void => {
-    if (interruption?.calls !== state.calls || interruption.by === 'failure') return;
+    if (interruption?.calls !== state.calls || !['kill', 'stop'].includes(interruption.by)) return;
     world.clock.answer(process, interruption.delay, () => {
       world.say(() => `${process.name} gets ${interruption.by}`);
       if (interruption.by === 'stop') {
@@ -60,6 +63,14 @@ export async function attempt(
     },
     fails: (row) =>
       interruption?.by === 'failure' && state.calls >= interruption.calls && (state.failing ??= row) === row,
+    hookFails: (keys) => {
+      if (interruption?.by !== 'hook' || failedKeys.length > 0) return false;
+      // The first call fails, or the one for a later key.
+      if (keys.length === 1 && state.calls < interruption.calls - 2) return false;
+      stage.halfRebuilt.expect();
+      failedKeys.push(...keys);
+      return true;
+    },
   });
   interrupt();
   const running = world.runIn({ process, pipeline }, COMMAND_TIMEOUT, async () => {
@@ -73,5 +84,5 @@ export async function attempt(
   });
   const outcome = await Promise.race([running, killed]);
   if (outcome.kind === 'killed' && state.isKilled !== true) stage.broken('a command hangs', process.name);
-  return { outcome, process };
+  return { outcome, process, failedKeys };
 }

@@ -8,20 +8,33 @@ import {
   type Scheduled,
 } from '../../recovery/scenario.js';
 
-/** `changed` are the keys with events after the last bookmark, or all keys if there is none. */
-export type Selection = 'all' | 'changed' | { readonly key: string } | { readonly keys: readonly string[] };
+/** `changed` are the keys with events after the last bookmark, or all keys if there is none. `since` is a time of the schedule. */
+export type Selection =
+  | 'all'
+  | 'changed'
+  | { readonly key: string }
+  | { readonly keys: readonly string[] }
+  | { readonly since: number };
 
-/** What ends the first attempt at a command: SIGKILL, Ctrl-C, or a handler that fails for one event. */
+/** Another request under the same name. A replay is for a part of the events, which the operator allows. */
+export interface OtherRequest {
+  readonly selection: Selection;
+  readonly restart?: boolean;
+  readonly isReplay?: boolean;
+  readonly handler?: Command['handler'];
+}
+
+/** What ends the first attempt at a command: SIGKILL, Ctrl-C, a handler that fails for one event, or a hook that clears and fails. */
 export interface Interruption {
-  readonly by: 'kill' | 'stop' | 'failure';
+  readonly by: 'kill' | 'stop' | 'failure' | 'hook';
   /** Calls of the hook and the handler that begin before it. */
   readonly calls: number;
   /** Milliseconds after the last of those, or after the start. */
   readonly delay: number;
   /** Milliseconds until the operator reacts. */
   readonly pause: number;
-  /** `leave` gives the owner time to finish it. A selection is another request under the same name. */
-  readonly next: 'repeat' | 'restart' | 'leave' | { readonly selection: Selection };
+  /** `leave` gives the owner time to finish it. After `abandon`, the keys wait for the end of the schedule. */
+  readonly next: 'repeat' | 'restart' | 'leave' | 'abandon' | 'abandon and repeat' | OtherRequest;
   /** The pause stands for days, in which every lease runs out. */
   readonly isLong?: boolean;
 }
@@ -35,6 +48,12 @@ export interface Command {
   readonly handler: 'live' | 'named';
   /** For a replay: the option that leaves out events. */
   readonly partial: 'from' | 'to' | 'type' | null;
+  /** A partial replay then runs. */
+  readonly allowIncomplete?: boolean;
+  /** Set if a dry run precedes each attempt: the milliseconds between the first plan and its run. */
+  readonly planAhead?: number;
+  /** To the question whether an unfinished run with other options should finish. Default `first`. */
+  readonly answer?: 'first' | 'later' | 'not';
   readonly interruption: Interruption | null;
 }
 
@@ -54,6 +73,8 @@ export type Step =
   | { readonly kind: 'crash' | 'stop'; readonly down: number }
   | { readonly kind: 'skip' | 'discard'; readonly key: string | null }
   | { readonly kind: 'hold'; readonly key: string; readonly lasts: number }
+  /** A second operator releases the holds of this run, even while it is running. */
+  | { readonly kind: 'abandon'; readonly name: string }
   | LogFault
   | Command;
 
@@ -210,7 +231,7 @@ function drawCommand(random: Random, name: string): Command {
   };
 }
 
-function drawSelection(random: Random): Selection {
+export function drawSelection(random: Random): Selection {
   const kind = random.weighted({ all: 3, changed: 1, key: 2, keys: 2 });
   if (kind === 'key') return { key: random.pick(KEYS) };
   if (kind !== 'keys') return kind;
@@ -218,7 +239,7 @@ function drawSelection(random: Random): Selection {
   return { keys: KEYS.filter((key) => key !== left) };
 }
 
-function drawInterruption(random: Random): Interruption {
+export function drawInterruption(random: Random): Interruption {
   const by = random.pick(['kill', 'kill', 'stop', 'stop', 'failure'] as const);
   const calls = random.between(by === 'failure' ? 1 : 0, 6);
   const next = random.weighted({ repeat: 6, restart: 1, leave: 1, other: 2 });
@@ -248,6 +269,6 @@ function drawStep(random: Random): Step {
   return { kind };
 }
 
-function inOrder<T>(items: readonly Scheduled<T>[]): Scheduled<T>[] {
+export function inOrder<T>(items: readonly Scheduled<T>[]): Scheduled<T>[] {
   return items.toSorted((a, b) => a.at - b.at);
 }

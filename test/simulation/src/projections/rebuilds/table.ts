@@ -17,6 +17,8 @@ export interface Facts {
   hasCrashed(owner: Caller): boolean;
   /** Whether the row was a dead letter that no checkpoint covered when the log was lost. */
   isParkedUnsaved(row: Row): boolean;
+  /** Once a rebuild has been abandoned or its hook has failed, a wrong key is allowed if `check` finds it reported. */
+  readonly halfRebuilt: { readonly isPossible: boolean; check(): Promise<void> };
   broken(rule: string, detail: string): void;
 }
 
@@ -36,6 +38,8 @@ export interface Generation {
   /** The rows that the table had been given before. */
   readonly earlier: ReadonlySet<Row>;
   readonly entries: { readonly row: Row; readonly by: Caller }[];
+  /** The first thing that went wrong with a half-rebuilt key. */
+  damage?: string;
 }
 
 /**
@@ -62,7 +66,7 @@ export class Table {
     for (const other of this.#running) {
       const key = other.keys.find((one) => keys.includes(one));
       if (key !== undefined && !other.process.isDead)
-        this.#facts.broken('a key has two handlers', `key ${key}, ${other.process.name} and ${process.name}`);
+        this.damage(key, 'a key has two handlers', `key ${key}, ${other.process.name} and ${process.name}`);
     }
     const call = { keys, process };
     this.#running.add(call);
@@ -100,18 +104,28 @@ export class Table {
       const isParkedTwice = isCorrected && entries[first]?.by.replay === null && facts.isParkedUnsaved(row);
       const isExcused = exempt('repeatedSuffix', isUnsaved) || exempt('repeatedDeadLetter', isParkedTwice);
       if (!(mayRepeat && by.replay === null && isExcused))
-        facts.broken('an event takes effect twice', `${nameOf(row)} in ${by.process.name}`);
+        this.damage(row.key, 'an event takes effect twice', `${nameOf(row)} in ${by.process.name}`);
       return;
     }
     if (isOrdered(row) && !facts.lost.has(row)) {
       const later = entries.find((entry) => isOrdered(entry.row) && entry.row.n > row.n);
       if (later !== undefined)
-        facts.broken('a key has a swap', `${nameOf(row)} follows ${nameOf(later.row)}`);
+        this.damage(row.key, 'a key has a swap', `${nameOf(row)} follows ${nameOf(later.row)}`);
       const missing = this.missing(row.key, generation, row.n).find(isOrdered);
-      if (missing !== undefined) facts.broken('a key has a gap', `${nameOf(row)} without ${nameOf(missing)}`);
+      if (missing !== undefined)
+        this.damage(row.key, 'a key has a gap', `${nameOf(row)} without ${nameOf(missing)}`);
     }
     entries.push({ row, by });
     this.applied.add(row);
+  }
+
+  /** Breaks the rule, unless the key is reported as half rebuilt. */
+  damage(key: string, rule: string, detail: string): void {
+    const { halfRebuilt } = this.#facts;
+    if (halfRebuilt.isPossible) {
+      this.current(key).damage ??= `${rule}, ${detail}`;
+      void halfRebuilt.check();
+    } else this.#facts.broken(rule, detail);
   }
 
   generations(key: string): readonly Generation[] {

@@ -13,6 +13,7 @@ import { World } from '../../recovery/world.js';
 import type { Bookmark } from '../key-replays.js';
 import { Supervisor } from '../supervisor.js';
 import { Application } from './application.js';
+import { HalfRebuilt, isMark } from './half-rebuilt.js';
 import { Job } from './job.js';
 import { Losses } from './losses.js';
 import type { LogFault, RebuildScenario, Step } from './scenario.js';
@@ -41,11 +42,21 @@ export class RebuildWorld implements Facts {
     repairs: 0,
     rebuiltInRepair: 0,
     pruningWaits: 0,
+    replayed: 0,
+    planned: 0,
+    plansChanged: 0,
+    metUnfinished: 0,
+    halfRebuilt: 0,
+    restored: 0,
+    lateKeys: 0,
   };
   readonly world: World;
   readonly application: Application;
   readonly losses: Losses = new Losses(this);
   readonly lost = this.losses.rows;
+  readonly halfRebuilt: HalfRebuilt = new HalfRebuilt(this);
+  /** The wall time from which the schedule's times count. */
+  startedAt = 0;
   /** The attempts at rebuilds and replays that are under way. */
   attempts = 0;
   /** The operators who wait, for a bounded time, to see whether the owner finishes their rebuild. */
@@ -103,10 +114,15 @@ export class RebuildWorld implements Facts {
 
   /** Whether a replay of this name holds keys, for either handler. */
   async isHeldBy(replay: string): Promise<boolean> {
-    return (await this.#holds()).some((key) => key.split(':')[1] === replay);
+    return (await this.holds()).some((key) => key.split(':')[1] === replay);
   }
 
-  async #holds(): Promise<string[]> {
+  async holds(): Promise<string[]> {
+    return (await this.entries()).filter((entry) => !isMark(entry));
+  }
+
+  /** The names of the stored holds and marks. */
+  async entries(): Promise<string[]> {
     const { store, offsets } = this.world;
     const all = [PIPELINE, `${PIPELINE}#replay`].map(async (name) =>
       this.#scenario.setup.stateTables
@@ -126,6 +142,7 @@ export class RebuildWorld implements Facts {
     );
     this.#owner = owner;
     await world.sleep(FIRST_START);
+    this.startedAt = this.clock.wall;
     for (const { at, rows } of commits)
       this.clock.after(at, () => {
         for (const row of world.database.commit(rows, this.clock.wall)) {
@@ -144,6 +161,7 @@ export class RebuildWorld implements Facts {
     await world.sleep(1 + Math.max(0, ...[...commits, ...steps].map(({ at }) => at)));
     await Promise.all(this.#tasks);
     await this.#settle(owner);
+    if (await this.halfRebuilt.restore(owner)) await this.#settle(owner);
     if (this.#scenario.pruneDelay !== undefined) await this.#unblockPruning();
     this.seen.handedOver = this.application.handedOver;
   }
@@ -154,6 +172,8 @@ export class RebuildWorld implements Facts {
       case 'replay':
         this.#rowsBefore.set(step.name, this.rows.length);
         return new Job(this, step).run();
+      case 'abandon':
+        return this.halfRebuilt.abandon(step.name);
       case 'crash':
         owner.crash(step.down);
         return;
@@ -270,16 +290,21 @@ export class RebuildWorld implements Facts {
     const { store, offsets, database } = this.world;
     const { live, named } = this.application.tables;
     if (owner.failure !== null) return ['the pipeline stops', owner.failure];
-    const [hold] = await this.#holds();
+    const [hold] = await this.holds();
     if (hold !== undefined) return ['a hold is left', hold];
+    const reported = {
+      live: await this.halfRebuilt.reported('live'),
+      named: await this.halfRebuilt.reported('named'),
+    };
     for (const key of KEYS) {
       const [missing] = live.missing(key, live.current(key));
-      if (missing !== undefined) return ['a projection is never whole', nameOf(missing)];
+      if (missing !== undefined && !reported.live.includes(key))
+        return ['a projection is never whole', nameOf(missing)];
       // Nothing keeps it up to date, so it reaches only as far as the last command that has cleared the key.
       const generation = named.current(key);
       const below = this.#rowsBefore.get(generation.clearedBy?.replay ?? null) ?? 0;
       const lost = named.missing(key, generation, below).find(isOrdered);
-      if (lost !== undefined && !this.reportedUnsettled.has(generation))
+      if (lost !== undefined && !this.reportedUnsettled.has(generation) && !reported.named.includes(key))
         return ['the second projection is never whole', nameOf(lost)];
     }
     // An event that the owner has yet to settle could still take effect twice.
