@@ -6,7 +6,7 @@ import { errorGroups, type ErrorGroups } from './commands/error-groups.js';
 import { identityCheck } from './commands/identity.js';
 import { KeyOperations, type PayloadView } from './commands/keys.js';
 import { resolveKey } from './commands/resolve-key.js';
-import { StopRequests } from './commands/plans/stop-delivery.js';
+import { StopRequests } from './commands/plans/stop-requests.js';
 import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
 import type { PipelineConfig } from './config/config.js';
 import { IdentityGuard } from './identity/guard.js';

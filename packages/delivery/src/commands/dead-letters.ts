@@ -75,7 +75,7 @@ export interface DeadLetterClient {
   /**
    * Carries out exactly this plan, and touches no event that was stored later. It throws `PLAN_CHANGED`, and changes nothing, if
    * some of the plan's events were retried, delivered, skipped or discarded meanwhile. Given a request, it plans and acts in one
-   * call, as `retry`, `skip` and `discard` do.
+   * call, as `retry`, `skip` and `discard` do. Only its report says whether a handler call went on meanwhile.
    */
   carryOut(plan: DeadLetterPlan | DeadLetterRequest): Promise<DeadLetterReport>;
   /**

@@ -8,22 +8,21 @@ import { randomUUID } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import type { InstanceReport } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { errorFields } from '../../support/error-fields.js';
 import { chunksOf } from '../../support/pages.js';
-import type { OperatedSession, OperationsContext } from '../context.js';
+import type { OperationsContext } from '../context.js';
 import { publish } from '../messages.js';
 
 /** Milliseconds for which running handler calls are awaited. An owner in another process gets two more, to see the request. */
 const WAIT = 5_000;
-const REMOTE_WAIT = 7_000;
-const POLL_INTERVAL = 200;
+export const REMOTE_WAIT = 7_000;
+export const POLL_INTERVAL = 200;
 /** Milliseconds for which a request is listed at most. */
-const LIFETIME = 30_000;
+export const LIFETIME = 30_000;
 /** An entry has room for 64 KiB. */
 const KEYS_PER_ENTRY = 4_000;
 
-const REQUEST = 'stop-keys';
-const REPLY = 'keys-stopped';
+export const REQUEST = 'stop-keys';
+export const REPLY = 'keys-stopped';
 
 export interface KeysToStop {
   /** The keys whose waiting dead letters the action changes, and those of them that the table shows as released. */
@@ -60,7 +59,7 @@ export async function stopDelivery(context: OperationsContext, keys: KeysToStop)
       ...sessions.map(({ interventions }) => interventions.untilAtRest(keys.all, WAIT)),
     ]);
     return {
-      covers: (key) => covered.has(key),
+      covers: (key) => covered.has(key) && !others.parked.has(key),
       unconfirmed: () => [...new Set([...running.flat(), ...others.expired()])],
       end,
     };
@@ -72,6 +71,8 @@ export async function stopDelivery(context: OperationsContext, keys: KeysToStop)
 
 /** One action's requests to the owners in other processes. */
 class OtherOwners {
+  /** The keys that were not stopped, because they were no longer released. */
+  readonly parked = new Set<string>();
   readonly #context: OperationsContext;
   readonly #id = randomUUID();
   readonly #entries = new Set<string>();
@@ -102,8 +103,10 @@ class OtherOwners {
       // An owner does not reply for a key that it has finished or parked meanwhile.
       const released = open.length === 0 ? null : await stillReleased();
       const running = open.filter((key) => released?.has(key));
-      if (running.length === 0 || performance.now() - this.#askedAt > REMOTE_WAIT || signal.aborted)
-        return running;
+      const isLate = performance.now() - this.#askedAt > REMOTE_WAIT || signal.aborted;
+      if (running.length > 0 && !isLate) continue;
+      for (const key of open) if (released?.has(key) !== true) this.parked.add(key);
+      return running;
     }
   }
 
@@ -127,87 +130,7 @@ class OtherOwners {
   }
 }
 
-/** What an owner has done for one request. */
-interface Served {
-  readonly until: number;
-  readonly stopped: Map<string, OperatedSession>;
-  readonly confirmed: Set<string>;
-  readonly ends: (() => void)[];
-}
-
-/** The owner's side. It looks for requests only while it delivers dead letters. */
-export class StopRequests {
-  readonly #context: OperationsContext;
-  readonly #served = new Map<string, Served>();
-  #isServing = false;
-
-  constructor(context: OperationsContext) {
-    this.#context = context;
-  }
-
-  /** Called about once a second. */
-  serve(): void {
-    // The register may be unreachable, and never show that a request has ended.
-    this.#end(({ until }) => until < performance.now());
-    const isDelivering = this.#context.runner
-      .sessions()
-      .some(({ deadLetters }) => deadLetters?.hasUnparkedKeys);
-    if (this.#isServing || (!isDelivering && this.#served.size === 0)) return;
-    this.#isServing = true;
-    this.#serveAll()
-      .catch((error: unknown) => {
-        this.#context.log.debug({ err: errorFields(error) }, 'cannot check for requests to stop keys');
-      })
-      .finally(() => {
-        this.#isServing = false;
-      });
-  }
-
-  async #serveAll(): Promise<void> {
-    const { name, offsets } = this.#context;
-    const requests = (await offsets.instances.list(name)).filter(({ state }) => state === REQUEST);
-    this.#end((_, id) => !requests.some((request) => request.id === id));
-    for (const request of requests) await this.#serveOne(request);
-  }
-
-  async #serveOne(request: InstanceReport): Promise<void> {
-    const fresh: Served = {
-      until: performance.now() + LIFETIME,
-      stopped: new Map(),
-      confirmed: new Set(),
-      ends: [],
-    };
-    const served = this.#served.get(request.id) ?? fresh;
-    this.#served.set(request.id, served);
-    const { stopped, confirmed, ends } = served;
-    const wanted = new Set(checksumsOf(request));
-    const atRest: string[] = [];
-    for (const session of this.#context.runner.sessions()) {
-      const { interventions, deadLetters } = session;
-      const keys = [...(deadLetters?.storedKeys() ?? [])].filter(
-        (key) => !confirmed.has(key) && wanted.has(crc32(key)),
-      );
-      ends.push(interventions.stop(keys.filter((key) => stopped.get(key) !== session)));
-      for (const key of keys) stopped.set(key, session);
-      const running = new Set(await interventions.untilAtRest(keys, POLL_INTERVAL));
-      for (const key of keys) if (!running.has(key)) atRest.push(key);
-    }
-    if (atRest.length === 0) return;
-    const details = { keys: [...new Set(atRest.map((key) => crc32(key)))] };
-    await publish(this.#context, `${request.id}.${randomUUID().slice(0, 8)}`, REPLY, details, REMOTE_WAIT);
-    for (const key of atRest) confirmed.add(key);
-  }
-
-  #end(isOver: (served: Served, id: string) => boolean): void {
-    for (const [id, served] of this.#served) {
-      if (!isOver(served, id)) continue;
-      this.#served.delete(id);
-      for (const end of served.ends) end();
-    }
-  }
-}
-
-function checksumsOf({ details }: InstanceReport): number[] {
+export function checksumsOf({ details }: InstanceReport): number[] {
   const { keys } = (details ?? {}) as { readonly keys?: unknown };
   return Array.isArray(keys) ? keys.filter((one): one is number => typeof one === 'number') : [];
 }
