@@ -136,7 +136,8 @@ export class ConsoleStage implements AsyncDisposable {
     const { replay, attempt } = ctx;
     if (!replay) {
       if (this.isDown) throw new TypeError('fetch failed', { cause: new Error('ECONNREFUSED') });
-      if (this.refused.has(key) || this.refusedIds.has(id)) throw new PermanentError(`the carrier refuses ${key}`);
+      if (this.refused.has(key) || this.refusedIds.has(id))
+        throw new PermanentError(`the carrier refuses ${key}`);
       if (this.broken.has(key)) {
         if (attempt >= 3) ctx.retryAfter(LATER);
         throw new TypeError(`the carrier answered 50${String(attempt)} after ${String(attempt)} s`);

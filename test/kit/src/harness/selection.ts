@@ -227,6 +227,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/browser/console',
     tests: ['the console shows a failing key with its error'],
   },
+  "an operator's plan": {
+    file: 'integration/browser/console-actions',
+    tests: ['on postgres a discard takes only what its plan showed'],
+  },
+  'random actions of two operators': {
+    file: 'integration/cli/planned-actions',
+    tests: ['on postgres with seed 1,'],
+  },
   'a short failover': {
     file: 'integration/failover/horizon',
     tests: ['with serial ids a lost slot and a promotion'],
