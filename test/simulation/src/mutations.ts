@@ -1390,6 +1390,45 @@ const images: readonly Mutation[] = [
   },
 ];
 
+const restores: readonly Mutation[] = [
+  {
+    name: 'a replay applies a missing event behind a recorded one',
+    file: 'recovery/replay/inbox/inbox-check.js',
+    line: "standing.state === 'recorded' && this.#lacking.has(key)",
+    becomes: 'false',
+  },
+  {
+    name: 'the check of an inbox ends with the range',
+    file: 'recovery/replay/inbox/inbox-replay.js',
+    line: "request.to !== 'now' && check.isOpen",
+    becomes: 'false',
+  },
+  {
+    name: 'the check of an inbox does not wait for live handlers',
+    file: 'recovery/replay/inbox/inbox-replay.js',
+    line: 'await hold?.quiet();',
+    becomes: ';',
+  },
+  {
+    name: 'a replay applies pending events to an inbox',
+    file: 'recovery/replay/inbox/standings.js',
+    line: 'backlog.has(event) && rebuilt?.has(event) !== true',
+    becomes: 'false',
+  },
+  {
+    name: 'a replay applies skipped events to an inbox',
+    file: 'recovery/replay/inbox/standings.js',
+    line: ' || backlog.isSkipped(event)',
+    becomes: '',
+  },
+  {
+    name: 'an event whose record has expired counts as missing',
+    file: 'recovery/replay/inbox/standings.js',
+    line: "mayHaveExpired(event, answer, kind !== 'log' && kind !== 'earlier log')",
+    becomes: 'false',
+  },
+];
+
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
   delivery,
   bursts,
@@ -1399,6 +1438,7 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   setups,
   recovery,
   projections,
+  restores,
   environments,
   moves,
   copies,

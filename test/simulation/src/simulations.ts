@@ -12,6 +12,7 @@ export const simulations = {
   waits: async () => (await import('./delivery.js')).waits,
   recovery: async () => (await import('./recovery/recovery.js')).recovery,
   projections: async () => (await import('./projections/projections.js')).projections,
+  restores: async () => (await import('./restores/restores.js')).restores,
 } as const;
 
 export type SimulationName = keyof typeof simulations;

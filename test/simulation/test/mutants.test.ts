@@ -19,6 +19,7 @@ describe.each([
   { name: 'setups', runs: 60 },
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
+  { name: 'restores', runs: 60 },
   { name: 'environments', runs: 60 },
   { name: 'moves', runs: 30 },
   { name: 'copies', runs: 60 },

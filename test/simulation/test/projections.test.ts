@@ -33,3 +33,20 @@ test('schedules that failed before still pass', async () => {
   for (const count of ['repairs', 'rebuiltInRepair', 'pruningWaits'])
     expect(seen[count], count).toBeGreaterThan(0);
 });
+
+test(
+  'a replay into a restored inbox applies what it lacks, once and in order',
+  { timeout: 240_000 },
+  async () => {
+    const figures = await simulate(
+      'restores',
+      '--seed',
+      String(testSeed),
+      '--runs',
+      String(SHORT_RUN.restores),
+    );
+    expect(violations('restores', figures)).toEqual([]);
+    for (const count of ['replayed', 'leftToPipeline', 'refusedKeys', 'resumed'])
+      expect(figures.seen[count], count).toBeGreaterThan(0);
+  },
+);

@@ -17,6 +17,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   setups: 50,
   recovery: 200,
   projections: 60,
+  restores: 40,
   environments: 100,
   moves: 30,
   copies: 8,
