@@ -1,7 +1,7 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { HandlerParts } from '@strandline/core';
+import { inboxAccessOf, type HandlerParts } from '@strandline/core';
 import { createOutbox, insertEvent } from '@strandline/outbox';
 import { ormPackages, databaseKinds, waitUntil } from '@strandline/test-kit';
 import { DeferError, inbox, PermanentError, routeEffect, type OutboxEvent } from 'strandline';
@@ -540,7 +540,7 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       expect(await db.run('SELECT type FROM strandline_outbox')).toEqual([{ type: 'attempt 2' }]);
     });
 
-    test('expired records are pruned, and destroy removes the others', async () => {
+    test('expired records are pruned, a replay learns of that, and destroy removes the others', async () => {
       const table = `${ownSchemaOf(db)}.pruned`;
       const handle = app.inbox(() => undefined, { table: 'pruned', keep: 1_000 });
       const settled = context({ settledBefore: '2999-01-01T00:00:00.000000Z' });
@@ -549,11 +549,19 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
       const event = next();
       await waitUntil('they are deleted', async () => {
         await handle(event, settled);
-        return (await db.records(table)) === 1;
+        return (await db.records(`${table} WHERE inbox = 'shop'`)) === 1;
       });
+      const [access, replay] = [inboxAccessOf(handle), { replay: 'again', live: 'shop' }];
+      await access.suspendExpiry({ ...replay, until: Date.now() + 60_000 });
+      expect(await access.lookUp({ ...replay, outboxServer: null }, [event, next()])).toMatchObject([
+        { state: 'recorded' },
+        { state: 'missing', expiredUntil: expect.any(Number) as number },
+      ]);
+      await access.suspendExpiry({ ...replay, until: null });
+      // Beside the record, the table has the mark and the witness.
       const [resource] = (await (handle as HandlerParts).resources?.(['shop'])) ?? [];
       expect([resource?.detail, await resource?.remove(), await db.records(table)]).toEqual([
-        '1 row',
+        '3 rows',
         'removed',
         0,
       ]);

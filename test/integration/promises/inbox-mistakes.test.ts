@@ -66,7 +66,7 @@ describe.each(databaseKinds)('%s: an inbox', (kind) => {
       const settled = context({ settledBefore: '2999-01-01T00:00:00.000000Z' });
       await waitUntil('the old record is pruned', async () => {
         await handle(outboxEvent('new', { key: 'new' }), settled);
-        return (await db.records()) === 4;
+        return (await db.records("strandline_inbox WHERE inbox = 'shop'")) === 4;
       });
 
       const errors = await Promise.all(events.map((one) => failureOf(handle(one, context()))));

@@ -18,25 +18,22 @@ test.each(sourceKinds)('%s: each rebuild through an inbox applies every event on
   };
   const pipeline = await pipelines.start(handle, {
     deadLetters: deadLetters({ [kind === 'postgres' ? 'postgres' : 'mysql']: { url: database.url } }),
-    onPartialReplay: 'warn',
     onReplayStart: () => database.run('delete from counters'),
   });
-  await pipeline.bookmark('start');
-  const from = { bookmark: 'start' };
   const [first = ''] = await outbox.insert([{ key: 'a' }, { key: 'a' }, { key: 'a' }]);
   await waitUntil('the events are applied', async () => (await count()) === 3);
 
   await (
-    await pipeline.replay({ from })
+    await pipeline.rebuild()
   ).finished;
   expect(await count()).toBe(3);
 
   failAfterCommit = first;
-  await expect((await pipeline.replay({ from })).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+  await expect((await pipeline.rebuild()).finished).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
   expect(await count()).toBe(1);
   failAfterCommit = '';
   await (
-    await pipeline.replay({ from })
+    await pipeline.rebuild()
   ).finished;
   expect(await count(), 'after the resumed replay').toBe(3);
 
@@ -44,7 +41,7 @@ test.each(sourceKinds)('%s: each rebuild through an inbox applies every event on
   await outbox.insert([{ key: 'a' }]);
   await waitUntil('the event waits', () => pipeline.status().unsettled === 1);
   await (
-    await pipeline.replay({ from })
+    await pipeline.rebuild()
   ).finished;
   await pipeline.control.resume();
   await waitUntil('it is settled', () => pipeline.status().unsettled === 0);

@@ -460,4 +460,27 @@ describe('on postgres, a replay', () => {
     expect(await shop.trail()).toBe('1 3 4r 5r');
     await shop.expectNothingLeft();
   });
+
+  test('that 0.7.0 has begun finishes with its own records', async () => {
+    await using shop = await Shop.create('postgres');
+    let isBroken = true;
+    const effect: TestEffect = (tx, event, ctx) => {
+      if (ctx.replay && isBroken) throw new PermanentError('broken');
+      return append(tx, event, ctx);
+    };
+    const { offsets } = await shop.start({ handle: shop.db.handler(effect) });
+    await shop.commit('a');
+    const restore = await shop.backUp();
+    await shop.commit('a');
+    await restore();
+    await expect(shop.replay(BACKUP)).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+    const saved = (await offsets.load('orders-replay')) ?? expect.fail('no offset');
+    const { replayMode: _, replay = '', ...identity } = saved.identity;
+    const former = { ...identity, replay: replay.replace(String.raw`,\"replay\":true`, '') };
+    await offsets.replace('orders-replay', saved, { ...saved, identity: former });
+    const before = await shop.rows('orders-replay');
+    isBroken = false;
+    expect(await shop.replay(BACKUP)).not.toHaveProperty('inbox');
+    expect([before, await shop.rows('orders-replay'), await shop.trail()]).toEqual([0, 2, '1 2r']);
+  });
 });

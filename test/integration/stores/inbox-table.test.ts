@@ -275,7 +275,8 @@ describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
         await handle(outboxEvent(id), context({ settledBefore: hoursAgo(0) }));
         left.push(await db.records());
       }
-      expect(left).toEqual([1_097, 94, 3, 4]);
+      // One row is the mark of the deletions.
+      expect(left).toEqual([1_098, 95, 4, 5]);
     });
   });
 });

@@ -1424,7 +1424,7 @@ const restores: readonly Mutation[] = [
   {
     name: 'an event whose record has expired counts as missing',
     file: 'recovery/replay/inbox/standings.js',
-    line: "mayHaveExpired(event, answer, kind !== 'log' && kind !== 'earlier log')",
+    line: 'mayHaveExpired(event, answer, isUndated)',
     becomes: 'false',
   },
 ];

@@ -15,6 +15,8 @@ export interface InboxRequest {
   readonly replay: string;
   /** The live pipeline's name if the replay calls its handler, and otherwise null. */
   readonly live: string | null;
+  /** A release up to 0.7.0 has run the pipeline, with options that nothing has recorded. */
+  readonly hasEarlierRelease?: boolean;
 }
 
 /** Whether all, some or none of the events that a handler handles reach an inbox with lasting records. */
@@ -47,11 +49,11 @@ export interface InboxAccess {
 
 /**
  * Whether an event without a record may have been applied all the same.
- * @param isOfTable its row was read from the table, so its time is not that of its commit
+ * @param isUndated its row was read from the table, and may have been applied before the time that it has got there
  */
-export function mayHaveExpired(event: OutboxEvent, answer: InboxAnswer, isOfTable: boolean): boolean {
+export function mayHaveExpired(event: OutboxEvent, answer: InboxAnswer, isUndated: boolean): boolean {
   if (answer.state !== 'missing' || answer.expiredUntil === null) return false;
-  return isOfTable || !(Date.parse(event.transaction.commitTime) > answer.expiredUntil);
+  return isUndated || !(Date.parse(event.transaction.commitTime) > answer.expiredUntil);
 }
 
 /** The same in any copy of Strandline. */

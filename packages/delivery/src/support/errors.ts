@@ -149,7 +149,7 @@ export type PipelineErrorCode =
   | 'REPLAY_HOOK'
   /** The inbox's database failed over or restarted during the replay. Start the replay again with `--restart`. */
   | 'REPLAY_EFFECTS_LOST'
-  /** The handler failed permanently, which stopped the replay. Fix the cause and repeat the command. It resumes at that event. */
+  /** The handler failed permanently, or its inbox's table cannot be used. Fix the cause and repeat the command. The replay resumes at that event. */
   | 'REPLAY_FAILED';
 
 export class PipelineError extends StrandlineError<PipelineErrorCode> {

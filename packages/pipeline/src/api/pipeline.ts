@@ -118,7 +118,7 @@ export interface Pipeline extends AsyncDisposable {
    * resumes and fails as a replay does.
    */
   rebuild(options?: RebuildOptions): Promise<Replay>;
-  /** Says whether a new replay with these options would be complete. It changes nothing, and throws what a dry run throws. */
+  /** Says whether a new replay with these options would be complete, and what an inbox already has. It changes nothing, and throws what a dry run throws. */
   previewReplay(options: ReplayOptions): Promise<ReplayPreview>;
   /**
    * Yields committed events in commit order from any position, and changes nothing. It ends when its signal

@@ -1,4 +1,4 @@
-import { PermanentError } from '@strandline/core';
+import { PermanentError, setInboxAccess, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { sendingHandler } from '@strandline/core/mistakes';
 import { waitUntil } from '@strandline/test-kit';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -67,6 +67,35 @@ describe('a replay over partitions', () => {
     await pipeline.start();
     await waitUntil('it is saved', async () => (await harness.offsets.load('orders@0'))?.watermark === '0:3');
     expect(await warnings()).toEqual([expect.stringContaining('has had live events')]);
+  });
+
+  it('gives an inbox only the settled events that it lacks, in each partition', async () => {
+    const records = new Set<string>();
+    const replayed: string[] = [];
+    const handle = ({ id }: OutboxEvent, { replay }: HandlerContext): void => {
+      records.add(id);
+      if (replay) replayed.push(id);
+    };
+    const missing = { state: 'missing', expiredUntil: null, knowsId: false } as const;
+    setInboxAccess(handle, {
+      coverage: () => Promise.resolve('all'),
+      lookUp: (_, events) =>
+        Promise.resolve(events.map(({ id }) => (records.has(id) ? { state: 'recorded' } : missing))),
+      suspendExpiry: () => Promise.resolve(),
+    });
+    const { pipeline } = await harness.started([0, 1, 2], { handle });
+    await waitUntil('all are handled', () => records.size === 6);
+    await pipeline.control.pause();
+    harness.group.append(1, 'c');
+    for (const id of ['0-1', '0-2', '2-2']) records.delete(id);
+    const refused = { incompleteKeys: [{ key: 'a' }], inbox: { refusedKeys: 1 } };
+    const early = await (await pipeline.replay({ from: 'earliest', to: { position: '0:2' } })).finished;
+    expect([early, replayed]).toMatchObject([refused, ['0-2']]);
+    const whole = await (await pipeline.replay({ from: 'earliest' })).finished;
+    expect([whole, replayed]).toMatchObject([
+      { ...refused, inbox: { recorded: 3, leftToPipeline: 1 } },
+      ['0-2', '2-2'],
+    ]);
   });
 
   it('covers one partition if it starts at a position in it', async () => {

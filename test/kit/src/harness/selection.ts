@@ -153,6 +153,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/browser/console-rebuilds',
     tests: ['on mysql, plans and results stay true'],
   },
+  'a replay into an inbox': {
+    file: 'integration/recovery/replay-restored-inbox',
+    tests: [
+      'on postgres, a replay into an inbox applies only what a restore has lost, through an inbox',
+      'on postgres, a replay into an inbox refuses a key',
+      'on mysql, a replay into an inbox refuses a range that reaches back further than the records',
+    ],
+  },
   "an ORM's inbox": {
     file: 'integration/orms/orm-inbox-app',
     tests: ["on postgres prisma: with init's config"],

@@ -1,4 +1,6 @@
 import { hash, randomBytes } from 'node:crypto';
+import type { InboxRequest } from '@strandline/core';
+import { DEFAULT_KEEP, SHORTEST_KEEP } from './options.js';
 import type { Sql } from './sql.js';
 import type { Pruning, TableDialect } from './table.js';
 
@@ -24,10 +26,10 @@ import type { Pruning, TableDialect } from './table.js';
 
 const MARKS = ':expired';
 const SUSPENSIONS = ':replaying';
-/** The default of `keep`. */
-const DAY = 86_400_000;
 /** The part of `keep` by which the inbox's clock, which dates the records, may be behind the one that dates the commits. */
 const CLOCK_SHARE = 0.1;
+
+type ExpirySettings = Pick<Pruning, 'inbox' | 'keep'> & Pick<InboxRequest, 'hasEarlierRelease'>;
 
 interface Note {
   readonly digest: string;
@@ -47,19 +49,23 @@ export class Expiry {
   readonly #table: string;
   readonly #inbox: string;
   readonly #keep: number;
+  /** The values of `keep` with which records may have been deleted without a mark. */
+  readonly #formerKeeps: readonly number[];
 
   /** @param table quoted */
   constructor(
     dialect: TableDialect,
     sql: Sql,
     table: string,
-    { inbox, keep }: Pick<Pruning, 'inbox' | 'keep'>,
+    { inbox, keep, hasEarlierRelease = false }: ExpirySettings,
   ) {
     this.#dialect = dialect;
     this.#sql = sql;
     this.#table = table;
     this.#inbox = inbox;
     this.#keep = keep;
+    // The option may have been raised since, perhaps for this very replay.
+    this.#formerKeeps = [Math.min(keep, DEFAULT_KEEP), ...(hasEarlierRelease ? [SHORTEST_KEEP] : [])];
   }
 
   /** Deletes the oldest expired records, unless a replay keeps them, and returns their number. */
@@ -121,9 +127,12 @@ export class Expiry {
       `SELECT ${milliseconds('MIN(recorded_at)')} AS oldest, ${milliseconds('MAX(recorded_at)')} AS newest
         FROM ${this.#table} WHERE ${await this.#expiring()}`,
     );
-    // The option may have been raised since, perhaps for this very replay.
-    const keep = Math.min(this.#keep, DAY);
-    return oldest === '' ? null : Math.min(Number(oldest), Number(newest) - keep) + keep * CLOCK_SHARE;
+    if (oldest === '') return null;
+    return Math.max(
+      ...this.#formerKeeps.map(
+        (keep) => Math.min(Number(oldest), Number(newest) - keep) + keep * CLOCK_SHARE,
+      ),
+    );
   }
 
   /** The condition for the records that expire at all. */

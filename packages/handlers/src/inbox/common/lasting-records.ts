@@ -19,6 +19,9 @@ import { Expiry } from './expiry.js';
 import type { ValidOptions } from './options.js';
 import { statesOf, withOrigins } from './origins.js';
 
+/** The name of the records, and what the replay knows of their past. */
+type Subject = { readonly inbox: string } & Pick<InboxRequest, 'hasEarlierRelease'>;
+
 const NEVER_APPLIED: InboxAnswer = { state: 'missing', expiredUntil: null, knowsId: false };
 
 /** What a replay needs to know of the records that outlast it: those of the live pipeline, and those of an inbox with a `name`. */
@@ -37,25 +40,25 @@ export class LastingRecords implements InboxAccess {
   }
 
   coverage(request: InboxRequest): Promise<InboxCoverage> {
-    return Promise.resolve(this.#nameFor(request) === null ? 'none' : 'all');
+    return Promise.resolve(this.#subjectOf(request) === null ? 'none' : 'all');
   }
 
   async lookUp(
     request: InboxRequest & { readonly outboxServer: string | null },
     events: readonly OutboxEvent[],
   ): Promise<readonly InboxAnswer[]> {
-    const inbox = this.#nameFor(request);
+    const subject = this.#subjectOf(request);
     const routed = await this.#effect.lookUp(request, events);
-    if (inbox === null) return routed;
-    const answers = await this.#read(inbox, events, request.outboxServer);
+    if (subject === null) return routed;
+    const answers = await this.#read(subject, events, request.outboxServer);
     return answers.map((answer, index) => (routed[index]?.state === 'ignored' ? routed[index] : answer));
   }
 
   async suspendExpiry(request: InboxRequest & { readonly until: number | null }): Promise<void> {
-    const inbox = this.#nameFor(request);
-    if (inbox === null) return;
-    if (request.until !== null) await this.#prepare(inbox);
-    await this.#withExpiry(inbox, (expiry) => expiry.suspend(request.replay, request.until));
+    const subject = this.#subjectOf(request);
+    if (subject === null) return;
+    if (request.until !== null) await this.#prepare(subject);
+    await this.#withExpiry(subject, (expiry) => expiry.suspend(request.replay, request.until));
   }
 
   /** Whether the call belongs to a replay that uses these records. */
@@ -76,9 +79,9 @@ export class LastingRecords implements InboxAccess {
     if (call === undefined || !(await isCalledByUser(ctx))) return;
     const { name } = this.#options;
     if (name !== null && call.usesLiveRecords !== true) {
-      if (this.#preparedRun !== ctx.replayRun?.id) await this.#prepare(name);
+      if (this.#preparedRun !== ctx.replayRun?.id) await this.#prepare({ inbox: name });
       this.#preparedRun = ctx.replayRun?.id;
-      const answers = await this.#read(name, events, call.outboxServer ?? null);
+      const answers = await this.#read({ inbox: name }, events, call.outboxServer ?? null);
       const isInDoubt = (event: OutboxEvent, index: number): boolean =>
         mayHaveExpired(event, answers[index] ?? NEVER_APPLIED, event.position.startsWith(SNAPSHOT_PREFIX));
       if (!events.some(isInDoubt)) return;
@@ -87,25 +90,30 @@ export class LastingRecords implements InboxAccess {
     throw new InboxHiddenError();
   }
 
-  #nameFor({ live }: InboxRequest): string | null {
-    return this.#options.name ?? live;
+  #subjectOf({ live, hasEarlierRelease = false }: InboxRequest): Subject | null {
+    const inbox = this.#options.name ?? live;
+    return inbox === null ? null : { inbox, hasEarlierRelease };
   }
 
-  async #prepare(inbox: string): Promise<void> {
+  async #prepare(subject: Subject): Promise<void> {
     await (await this.#database.table()).prepare(this.#options.create);
-    await this.#withExpiry(inbox, (expiry) => expiry.addWitness());
+    await this.#withExpiry(subject, (expiry) => expiry.addWitness());
   }
 
-  async #read(inbox: string, events: readonly OutboxEvent[], server: string | null): Promise<InboxAnswer[]> {
+  async #read(
+    subject: Subject,
+    events: readonly OutboxEvent[],
+    server: string | null,
+  ): Promise<InboxAnswer[]> {
     const { dialect, name } = await this.#database.table();
     const digests = withOrigins(events, digestsOf(events), server);
     const ids = digests.map(({ id }) => id);
     try {
-      const related = await this.#database.within((sql) => dialect.related(sql, name, inbox, ids));
+      const related = await this.#database.within((sql) => dialect.related(sql, name, subject.inbox, ids));
       const states = statesOf(events, digests, related, this.#options.keep);
       const expiredUntil = states.every((state) => state === 'recorded')
         ? null
-        : await this.#withExpiry(inbox, (expiry) => expiry.expiredUntil());
+        : await this.#withExpiry(subject, (expiry) => expiry.expiredUntil());
       return states.map((state) =>
         state === 'recorded' ? { state } : { state: 'missing', expiredUntil, knowsId: state === 'same id' },
       );
@@ -116,11 +124,11 @@ export class LastingRecords implements InboxAccess {
     }
   }
 
-  async #withExpiry<T>(inbox: string, work: (expiry: Expiry) => Promise<T>): Promise<T> {
+  async #withExpiry<T>(subject: Subject, work: (expiry: Expiry) => Promise<T>): Promise<T> {
     const { dialect, name } = await this.#database.table();
     const { keep } = this.#options;
     return work(
-      new Expiry(dialect, (text) => this.#database.within((sql) => sql(text)), name, { inbox, keep }),
+      new Expiry(dialect, (text) => this.#database.within((sql) => sql(text)), name, { ...subject, keep }),
     );
   }
 }

@@ -61,6 +61,8 @@ const PART = '[^.\\0]{1,50}';
 /** The longest name of a MySQL database. */
 const SCHEMA = '[^.\\0]{1,64}';
 const DAY = 86_400_000;
+export const DEFAULT_KEEP = DAY;
+export const SHORTEST_KEEP = 1_000;
 
 const schema = z.strictObject({
   name: z
@@ -80,9 +82,9 @@ const schema = z.strictObject({
     z
       .number()
       .int()
-      .min(1_000, 'must be at least 1000 ms')
+      .min(SHORTEST_KEEP, 'must be at least 1000 ms')
       .max(366 * DAY, 'must be at most one year'),
-  ).default(DAY),
+  ).default(DEFAULT_KEEP),
   detectFailover: z.boolean().default(true),
   connections: z.number().int().min(1).optional(),
   shareTransactions: z.boolean().default(false),

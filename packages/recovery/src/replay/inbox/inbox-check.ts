@@ -51,7 +51,7 @@ export class InboxCheck {
     if (!isWanted) return;
     if (standing.state === 'in doubt') {
       if (request.keys === undefined)
-        throw doubtError('REPLAY_REFUSED', this.#replay, standing, 'Nothing was applied.');
+        throw doubtError('REPLAY_REFUSED', this.#replay, standing, 'This attempt has applied nothing.');
       this.#refuse(key, `${doubtText(standing)} The replay has applied no event of this key.`);
     }
     // Another handler has had no live events that its replay could fall behind.
@@ -88,5 +88,5 @@ function doubtText({ expiredUntil }: Doubt): string {
   if (expiredUntil === null)
     return 'A row of the outbox differs from the event that the inbox has recorded under its id, so the replay could apply that event a second time.';
   const time = new Date(expiredUntil).toISOString();
-  return `The range reaches back further than the inbox's records, which may have expired for events until ${time} and for rows that were read from the table, so the replay could apply those a second time.`;
+  return `The range reaches back further than the inbox's records, so the replay could apply events a second time. Records may have expired for events up to ${time}, and for rows that a repair or --from-table has read.`;
 }

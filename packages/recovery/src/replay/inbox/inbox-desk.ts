@@ -9,6 +9,9 @@ import {
 } from '@strandline/core';
 import { pause, unlessAborted } from '@strandline/core/timing';
 import { errorFields, hasOutboxTable, outboxServerOf, PipelineError } from '@strandline/delivery';
+import { notedSince } from '../../history/late-keys.js';
+import { listsOf } from '../../history/notes.js';
+import { Ledger } from '../../ledger/ledger.js';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
 
 /** Events in one question. */
@@ -25,7 +28,7 @@ const RENEWAL = 60_000;
 export class InboxDesk {
   readonly #replay: OpenReplayRequest;
   readonly #access: InboxAccess;
-  readonly #request: InboxRequest;
+  #request: InboxRequest;
   #timer: NodeJS.Timeout | undefined;
   #renewing: Promise<void> = Promise.resolve();
 
@@ -38,6 +41,16 @@ export class InboxDesk {
 
   coverage(): Promise<InboxCoverage> {
     return this.#ask(() => this.#access.coverage(this.#request));
+  }
+
+  /** Finds out whether an earlier release has owned the pipeline. Only owners since 0.8.0 note late events, which shows that. */
+  async prepare(): Promise<void> {
+    const { config } = this.#replay;
+    const lists = config.partitioned === undefined ? listsOf(config) : undefined;
+    const state = lists && (await config.history?.store.state(config.name));
+    if (lists === undefined || !state) return;
+    const hasEarlierRelease = notedSince(await Ledger.read(lists, config.name), state.epoch) !== 0;
+    this.#request = { ...this.#request, hasEarlierRelease };
   }
 
   /** @param identity of the log that the events are read from */

@@ -38,7 +38,9 @@ export class InboxReplay {
     if (config.threads !== undefined) await openHandlers(config, log, signal);
     const desk = new InboxDesk(replay);
     const coverage = await desk.coverage();
-    return coverage === 'none' ? null : new InboxReplay(desk, coverage);
+    if (coverage === 'none') return null;
+    await desk.prepare();
+    return new InboxReplay(desk, coverage);
   }
 
   private constructor(desk: InboxDesk, coverage: InboxCoverage) {
@@ -121,7 +123,7 @@ export class InboxReplay {
               'REPLAY_INCOMPLETE',
               replay,
               standing,
-              'They have expired during the replay, which has stopped before those events.',
+              'That began during the replay, which has stopped before those events.',
             );
           if (standing.state === 'recorded') this.#recorded += 1;
           else if (standing.state === 'owed') this.#owed += 1;

@@ -5,9 +5,10 @@ import {
   type LogReader,
   type OutboxEvent,
 } from '@strandline/core';
-import { decodePosition } from '@strandline/delivery';
+import { decodePosition, storedAs } from '@strandline/delivery';
 import { listsOf } from '../../history/notes.js';
 import { RebuiltEvents } from '../../history/rebuilt-events.js';
+import { isLogSpan } from '../../history/spans.js';
 import { LiveBacklog } from '../handover/live-backlog.js';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
 import type { InboxDesk } from './inbox-desk.js';
@@ -44,6 +45,7 @@ export class Standings {
   readonly #reader: LogReader;
   readonly #keys: readonly string[] | undefined;
   #live: LiveState | undefined;
+  #hasRereads: boolean | undefined;
 
   /** @param keys undefined for all */
   constructor(
@@ -64,8 +66,10 @@ export class Standings {
     if (events.length === 0) return standings;
     // First, because a dry run holds no keys. An event that is handled between the two reads must not look settled and missing.
     if (this.#replay.request.isLive) this.#live ??= await this.#readLive();
+    const hasRereads = (this.#hasRereads ??= await this.#findRereads());
     const answers = await this.#desk.lookUp(events, this.#reader.identity);
-    for (const [index, event] of events.entries()) standings.set(event, standingOf(event, answers[index]));
+    for (const [index, event] of events.entries())
+      standings.set(event, standingOf(event, answers[index], hasRereads));
     if (this.#live === undefined) return standings;
     const { backlog, rebuilt } = this.#live;
     const lacking = events.filter((_, index) => answers[index]?.state === 'missing');
@@ -76,6 +80,13 @@ export class Standings {
       else if (backlog.has(event) && rebuilt?.has(event) !== true) standings.set(event, { state: 'owed' });
     }
     return standings;
+  }
+
+  /** Whether a snapshot or repair may have read rows that were delivered before it. The first snapshot of a history has not. */
+  async #findRereads(): Promise<boolean> {
+    const { config } = this.#replay;
+    const state = await config.history?.store.state(storedAs(config));
+    return state?.spans.slice(1).some((span) => !isLogSpan(span)) ?? true;
   }
 
   async #readLive(): Promise<LiveState> {
@@ -96,14 +107,15 @@ export class Standings {
 }
 
 /** By the inbox's answer alone. */
-function standingOf(event: OutboxEvent, answer: InboxAnswer | undefined): Standing {
+function standingOf(event: OutboxEvent, answer: InboxAnswer | undefined, hasRereads: boolean): Standing {
   if (answer?.state === 'recorded') return { state: 'recorded' };
   if (answer?.state === 'ignored') return { state: 'unwanted' };
   if (answer?.state !== 'missing' || isUndeliverable(event)) return { state: 'other' };
   const { kind } = decodePosition(event.position);
   // The history does not have this row, so nothing shows whether it was updated after its delivery, or has reused the id.
   if (kind === 'older row' && answer.knowsId) return { state: 'in doubt', expiredUntil: null };
-  return mayHaveExpired(event, answer, kind !== 'log' && kind !== 'earlier log')
+  const isUndated = kind === 'older row' || kind === 'repair' || (kind === 'snapshot' && hasRereads);
+  return mayHaveExpired(event, answer, isUndated)
     ? { state: 'in doubt', expiredUntil: answer.expiredUntil }
     : { state: 'missing' };
 }
