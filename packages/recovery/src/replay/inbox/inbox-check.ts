@@ -2,14 +2,14 @@ import { advise, type OutboxEvent } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
 import { rebuildKey } from '../report/advice.js';
-import { useRebuild } from '../request/refusals.js';
+import { useWholeRebuild } from '../request/refusals.js';
 import type { Standing } from './standings.js';
 
 /** The keys with a missing event are kept in memory. */
 const MAX_KEYS = 1_000_000;
 
 const OUT_OF_ORDER =
-  'The inbox lacks an event of this key and has applied a later one, so the replay has applied none, which would be out of order.';
+  'The inbox lacks an event of this key and has applied a later one, so the replay leaves the key as it is. The event would come out of order.';
 
 type Doubt = Extract<Standing, { readonly state: 'in doubt' }>;
 
@@ -52,7 +52,7 @@ export class InboxCheck {
     if (standing.state === 'in doubt') {
       if (request.keys === undefined)
         throw doubtError('REPLAY_REFUSED', this.#replay, standing, 'This attempt has applied nothing.');
-      this.#refuse(key, `${doubtText(standing)} The replay has applied no event of this key.`);
+      this.#refuse(key, `${doubtText(standing)} The replay leaves the key as it is.`);
     }
     // Another handler has had no live events that its replay could fall behind.
     if (standing.state === 'missing' && request.isLive) this.#lacking.add(key);
@@ -60,7 +60,7 @@ export class InboxCheck {
       throw new PipelineError(
         'REPLAY_REFUSED',
         `The inbox lacks events of more than ${String(MAX_KEYS)} keys, whose order one replay cannot check. Nothing was applied.`,
-        advise`Pause the pipeline, and replay the range in parts with --to, the oldest first. ${useRebuild(request, config)}`,
+        advise`Pause the pipeline, and replay the range in parts with --to, the oldest first. ${useWholeRebuild(request, config)}`,
       );
   }
 
@@ -80,7 +80,7 @@ export function doubtError(
   return new PipelineError(
     code,
     `${doubtText(doubt)} ${outcome}`,
-    advise`After a restore, start later (--from), shortly before the time of the backup. ${useRebuild(request, config)}`,
+    advise`After a restore, start later (--from), shortly before the time of the backup. ${useWholeRebuild(request, config)}`,
   );
 }
 

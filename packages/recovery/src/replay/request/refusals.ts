@@ -18,6 +18,11 @@ export function useRebuild(request: ReplayRequest, config: PipelineConfig): Reme
   return advise`To clear ${keys} and deliver all their events, run ${rebuild}.`;
 }
 
+/** `useRebuild` after an inbox's refusal. The replay may have allowed an incomplete range, but a rebuild would lose effects by that. */
+export function useWholeRebuild(request: ReplayRequest, config: PipelineConfig): Remedy {
+  return useRebuild({ ...request, allowIncomplete: false }, config);
+}
+
 /**
  * Refuses a replay in a config with `onReplayStart`. The hook shows that a handler keeps a projection, and a replay clears
  * nothing, so it would count its events twice.
@@ -62,7 +67,7 @@ export function hiddenInboxError(
   return new PipelineError(
     'REPLAY_REFUSED',
     `The handler calls an inbox from a function, where a replay cannot check the inbox's records, so it could apply events a second time or out of order. That inbox has refused.${before} No key stays held.`,
-    advise`Make the inbox itself the handler, or a route of route(), and replay again. ${useRebuild(request, config)}`,
+    advise`Make the inbox itself the handler, or a route of route(), and replay again. ${useWholeRebuild(request, config)}`,
   );
 }
 
