@@ -49,7 +49,7 @@ const COMMANDS: Readonly<Record<string, readonly CommandModule[]>> = {
   ],
   'Maintain:': [
     [['prune'], async () => (await import('./commands/prune.js')).addPrune],
-    [['erase'], async () => (await import('./commands/erase.js')).addErase],
+    [['erase'], async () => (await import('./commands/erase/command.js')).addErase],
     [['migrate'], async () => (await import('./commands/migrate.js')).addMigrate],
     [['destroy'], async () => (await import('./commands/destroy.js')).addDestroy],
   ],

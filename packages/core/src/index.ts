@@ -188,6 +188,7 @@ export type {
   OldPartition,
   OutboxPruner,
   Relation,
+  RemainingCopy,
   RemainingRows,
   Removal,
   ReplicaLag,

@@ -87,7 +87,7 @@ export type { OffsetClient, OffsetView, Review } from './operations/offsets.js';
 export type { SkipOptions, SkippedEvent } from './operations/skip-event.js';
 export type { OffsetMove } from './operations/offset-move.js';
 export { definePipeline } from './api/define-pipeline.js';
-export type { Pipeline } from './api/pipeline.js';
+export type { EraseOptions, Pipeline } from './api/pipeline.js';
 export type { HistoryClient, HistoryCoverage, KeyEvents, RecordedEvent } from './operations/history.js';
 export type { WaitOptions, WaitResult } from './operations/wait/waiters.js';
 export {
@@ -100,8 +100,9 @@ export {
   type LogTarget,
   type MissingRow,
   type NamedCount,
+  type ClosingRebuild,
   type ErasedPipeline,
-  type EraseOptions,
+  type Remainder,
   type EraseReport,
   type PruneReport,
   type PruneRequest,

@@ -1,7 +1,9 @@
 export { verdictOf } from './coverage/coverage.js';
 export { distinct, type OpenGap } from './coverage/gaps.js';
-export { erase, type ErasedPipeline, type EraseOptions, type EraseReport } from './erase/erase.js';
-export { erasedRecords } from './history/erasure-marks.js';
+export type { Projection } from './erase/context.js';
+export { erase, type EraseOptions } from './erase/erase.js';
+export type { ClosingRebuild, ErasedPipeline, EraseReport, Remainder } from './erase/report.js';
+export { erasedDeliveries, erasedRecords } from './history/erasure-marks.js';
 export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
 export { recordedRows } from './history/recorded-rows.js';

@@ -88,7 +88,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
       await using pipeline = shop.define({ onGap: 'repair' });
       await pipeline.start();
       expect(await pipeline.waitFor({ id, key: 'a' })).toEqual({ state: 'delivered' });
-      expect(await pipeline.waitFor({ id: 3, key: 'a', timeout: 0 })).toEqual({ state: 'skipped' });
+      expect(await pipeline.waitFor({ id: 3, key: 'a', timeout: 0 })).toEqual({ state: 'delivered' });
       expect(await pipeline.verify()).toMatchObject({ verdict: 'complete', doubts: [] });
     };
     await repairs(5);
@@ -116,7 +116,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     expect([plan.remainingRows, await rowIds(shop)]).toEqual([2, ['1', '2', '3', '4']]);
     // This row commits after the list was made.
     const report = await first.erase({ key: 'a', review: () => shop.insert({ 5: 'a' }) });
-    expect(report.pipelines).toEqual(
+    expect(report.pipelines).toMatchObject(
       ['other', PIPELINE].map((name) => ({ name, entries: 2, deadLetters: 2 })),
     );
     await Promise.all([shop.untilHandled(5), other.untilHandled(5)]);
@@ -136,8 +136,8 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
       '5',
     ]);
     expect((await first.history?.ofKey('a'))?.events.map(({ state }) => state).slice(0, 2)).toEqual([
-      'skipped',
-      'skipped',
+      'erased',
+      'erased',
     ]);
   });
 
@@ -160,7 +160,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     expect(await erase(shop, 'a')).toMatchObject({ ids: ['1'], rows: 0 });
     await expireAll(shop);
     expect(await rebuilt(shop)).toEqual(['2']);
-    expect(await erase(shop, 'a')).toMatchObject({ ids: [] });
+    expect(await erase(shop, 'a')).toMatchObject({ ids: ['1'], remains: [] });
   });
 
   test('is refused while the log has an unread event of the key whose row is gone', async () => {

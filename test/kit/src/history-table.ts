@@ -125,14 +125,26 @@ export class HistoryTable {
   }
 
   removeContent(places: readonly EntryPlace[]): void {
-    this.segments = this.segments.map((segment) => {
-      const isNamed = ({ id, position }: HistoryEntry): boolean =>
-        places.some((place) => place.span === segment.span && place.id === id && place.position === position);
-      return {
-        ...segment,
-        entries: segment.entries.map((entry) => (isNamed(entry) ? { ...entry, content: null } : entry)),
-      };
-    });
+    this.#rewrite(places, () => ({ content: null }));
+  }
+
+  replaceKeys(places: readonly (EntryPlace & { readonly key: string })[]): void {
+    this.#rewrite(places, ({ key }) => ({ key }));
+  }
+
+  #rewrite<Place extends EntryPlace>(
+    places: readonly Place[],
+    change: (place: Place) => Partial<HistoryEntry>,
+  ): void {
+    this.segments = this.segments.map((segment) => ({
+      ...segment,
+      entries: segment.entries.map((entry) => {
+        const place = places.find(
+          ({ span, id, position }) => span === segment.span && id === entry.id && position === entry.position,
+        );
+        return place === undefined ? entry : { ...entry, ...change(place) };
+      }),
+    }));
   }
 
   /** Unless a marked event with this id still has its entry. */

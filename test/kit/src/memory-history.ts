@@ -86,11 +86,11 @@ export class MemoryHistory {
           if (entries.length > 0) yield content ? entries : entries.map(withoutContent);
         }
       },
-      newest: (pipeline, key, limit) =>
+      newest: (pipeline, key, limit, replacement) =>
         done(() => {
           const entries = tableOf(pipeline)?.segments.flatMap((segment) => segment.entries) ?? [];
           return entries
-            .filter((entry) => entry.key === key)
+            .filter((entry) => entry.key === key || entry.key === replacement)
             .reverse()
             .slice(0, limit)
             .map(withoutContent);
@@ -170,7 +170,7 @@ export class MemoryHistory {
     };
   }
 
-  #erasure(): Pick<HistoryStore, 'markErased' | 'erased' | 'removeContent'> {
+  #erasure(): Pick<HistoryStore, 'markErased' | 'erased' | 'removeContent' | 'replaceKeys'> {
     const erasureMarksOf = (name: string): readonly ErasureMark[] => this.#erased.get(name) ?? [];
     return {
       markErased: (name, marks) =>
@@ -180,6 +180,7 @@ export class MemoryHistory {
         }),
       erased: (name, ids) => done(() => erasureMarksOf(name).filter(({ id }) => ids.includes(id))),
       removeContent: (pipeline, entries) => done(() => this.#tables.get(pipeline)?.removeContent(entries)),
+      replaceKeys: (pipeline, entries) => done(() => this.#tables.get(pipeline)?.replaceKeys(entries)),
     };
   }
 

@@ -25,6 +25,7 @@ const TONES: Readonly<Record<string, Tone>> = {
   standby: 'calm',
   waiting: 'warn',
   skipped: 'calm',
+  erased: 'calm',
   discarded: 'calm',
   backoff: 'warn',
   held: 'warn',

@@ -13,8 +13,12 @@ export const keyEventsSchema = z
         position: z.string(),
         committedAt: z.string(),
         transaction: z.string(),
-        state: z.enum(['delivered', 'pending', 'parked', 'skipped', 'filtered']),
+        state: z.enum(['delivered', 'pending', 'parked', 'skipped', 'filtered', 'erased']),
         discarded: z.literal(true).optional().describe('A skipped event that can no longer be retried'),
+        wasDelivered: z
+          .literal(true)
+          .optional()
+          .describe('An erased event is known to have been delivered before'),
         type: z.string().nullable().optional(),
         group: z.string().optional(),
         row: z
@@ -35,7 +39,7 @@ export function addKeyEvents(api: Api, deps: ApiDependencies): void {
     query: { key: keyText, limit: z.coerce.number().int().min(1).max(1_000).optional() },
     response: keyEventsSchema,
     description:
-      'The newest events (100 by default), oldest first: delivered, pending, parked, skipped or filtered',
+      'The newest events (100 by default), oldest first: delivered, pending, parked, skipped, filtered or erased',
     run: (pipeline, { key, limit }) => historyOf(pipeline).ofKey(key, { limit, describe: true }),
   });
   addRead(api, deps, {

@@ -24,7 +24,7 @@ export async function namedKeys(
   refuseInvalidText();
   if (given === undefined) return undefined;
   const named = new Set<string>();
-  for (const text of [given].flat()) named.add(await pipeline.resolveKey(text));
+  for (const text of [given].flat()) named.add(await pipeline.resolveKey(text, { searchesHistory: true }));
   return [...named];
 }
 

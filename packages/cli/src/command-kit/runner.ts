@@ -34,6 +34,8 @@ export interface CommandContext<Client> {
   readonly pipeline: string;
   readonly client: Client;
   readonly streams: Streams;
+  /** Every pipeline of the config, whichever is selected. */
+  readonly configured: readonly Pipeline[];
 }
 
 type Selection = readonly [Pipeline, ...Pipeline[]];
@@ -102,14 +104,17 @@ export class CommandRunner {
         }
       concerned = pipelines;
       this.exitCode =
-        (await action({ pipeline: pipelines[0].name, client, streams }, pipelines)) ?? exitCodes.stopped;
+        (await action(
+          { pipeline: pipelines[0].name, client, streams, configured: config.pipelines },
+          pipelines,
+        )) ?? exitCodes.stopped;
     } catch (error) {
       this.exitCode = exitCodes.fault;
       const names = concerned.map(({ name }) => name);
       report(error, `pipeline ${names.join(', ')}`, names.length === 1 ? names[0] : undefined);
     } finally {
       // Closes the connections that the action opened. A failure to close does not change the result.
-      await Promise.all(pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));
+      await Promise.all(config.pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));
     }
   }
 }

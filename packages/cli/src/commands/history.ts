@@ -28,9 +28,9 @@ const HELP = `
 With --key, lists the recorded events of that key, oldest first. Without it, lists the ranges of the log that are recorded.
 It changes nothing, and the pipeline need not be running.
 
-An event is delivered, pending, parked (any waiting dead letter), skipped (its dead letter was skipped or discarded) or
-filtered. It is recorded a few seconds after it, or any later event, has settled. Its type and group come from its dead
-letter, the history's payloads or its outbox row. If that row is deleted, changed or unreadable, the list says so.
+An event is delivered, pending, parked (any waiting dead letter), skipped (its dead letter was skipped or discarded),
+filtered or erased. It is recorded a few seconds after it, or any later event, has settled. Its type and group come from
+its dead letter, the history's payloads or its outbox row. If that row is deleted, changed or unreadable, the list says so.
 
 Exit codes:
   0    success, even if the key has no events
@@ -70,10 +70,10 @@ async function answer(history: HistoryClient, pipeline: Pipeline, options: Histo
 
 function eventsText(pipeline: string, { key, events, more }: KeyEvents): string {
   const hasGroups = events.some(({ group }) => group !== undefined);
-  const rows = events.map(({ committedAt, id, state, position, type, group = '', row }) => [
+  const rows = events.map(({ committedAt, id, state, position, type, group = '', row, wasDelivered }) => [
     committedAt,
     id,
-    state,
+    wasDelivered === true ? `${state} (delivered)` : state,
     position,
     row === undefined ? (type ?? '') : `(row ${row})`,
     ...(hasGroups ? [group] : []),

@@ -11,6 +11,7 @@ const MARK: ErasureMark = {
   to: 1_800_000_000_123,
   hasRow: true,
 };
+const DELIVERED: ErasureMark = { ...MARK, id: '2', wasDelivered: true };
 const UNKNOWN: ErasureMark = { ...MARK, keyChecksum: null, checksum: null, from: MARK.to, hasRow: false };
 
 export function erasureCases(each: Each): void {
@@ -22,16 +23,13 @@ export function erasureCases(each: Each): void {
       if (command.markErased === undefined) return;
       const other = await new Owner(store, 'other').claim();
       await owner.append(1, [entry(1), entry(2)]);
-      await command.markErased(pipeline, [
-        { ...MARK, checksum: 7 },
-        { ...MARK, id: '2' },
-      ]);
+      await command.markErased(pipeline, [{ ...MARK, checksum: 7 }, DELIVERED]);
       await command.markErased(pipeline, [MARK, UNKNOWN]);
       await command.markErased('/shared', [UNKNOWN]);
       await owner.expireAll((id) => id === '1');
       await store.forget(fence, ['1']);
       assert.deepEqual(await store.erased?.(pipeline, ['1', '3']), [MARK, UNKNOWN]);
-      assert.deepEqual(await store.erased?.(pipeline, ['2']), [{ ...MARK, id: '2' }]);
+      assert.deepEqual(await store.erased?.(pipeline, ['2']), [DELIVERED]);
       assert.deepEqual(await store.erased?.('/shared', ['1', '2']), [UNKNOWN]);
       for (const name of [other.pipeline, '/other', 'unknown'])
         assert.deepEqual(await store.erased?.(name, ['1']), []);
@@ -62,6 +60,34 @@ export function erasureCases(each: Each): void {
       const expected = entries.map((one) => (chosen.includes(one) ? { ...one, content: null } : one));
       assert.deepEqual(await owner.read(1), [...expected, reused]);
       assert.deepEqual([await owner.read(2), await other.read(1)], [entries.slice(0, 9), entries]);
+    },
+  );
+
+  each(
+    'replaceKeys, if present, changes the keys of the named entries, and nothing else',
+    async (owner, backend) => {
+      const command = backend.open();
+      if (command.replaceKeys === undefined) return;
+      // These two have the same `keyChecksumOf`.
+      const [key, replacement] = ['costarring', 'liquid'];
+      // Enough for a store that indexes its entries only in bulk.
+      const entries = Array.from({ length: 4_500 }, (_, n) =>
+        entry(n, { key: n % 500 === 7 ? key : `k${String(n % 90)}`, content: n % 3 === 0 ? null : CONTENT }),
+      );
+      await owner.append(1, entries);
+      const chosen = entries.filter((one, n) => one.key === key && n !== 507);
+      await command.replaceKeys(
+        owner.pipeline,
+        chosen.map(({ id, position }) => ({ span: 1, id, position, key: replacement })),
+      );
+      const expected = entries.map((one) => (chosen.includes(one) ? { ...one, key: replacement } : one));
+      assert.deepEqual(await owner.read(1), expected);
+      const idsOf = (some: readonly { readonly id: string }[]): string[] => some.map(({ id }) => id);
+      assert.deepEqual(idsOf(await command.newest(owner.pipeline, key, 100)), ['507']);
+      assert.deepEqual(
+        idsOf(await command.newest(owner.pipeline, key, 100, replacement)),
+        idsOf(entries.filter((one) => one.key === key)).reverse(),
+      );
     },
   );
 }

@@ -10,6 +10,7 @@ import {
   type OutboxEvent,
   type Transaction,
 } from '@strandline/core';
+import { isErasedKey } from './erased-key.js';
 import { isLogPosition, recordedPosition, repairOf } from './position.js';
 import { UNKNOWN_KEY } from './undeliverable.js';
 
@@ -66,6 +67,8 @@ export function matchRow(record: Evidence, row: Row, rules: Rules = {}): RowMatc
 export function matchByKey(record: Evidence, key: string, rules: Rules = {}): RowMatch {
   if (record.key === key) return 'same';
   if (isRemapped(record, rules.keysChangedAt)) return 'unknown';
+  if (record.key !== undefined && isErasedKey(record.key))
+    return keyChecksumOf(record.key) === keyChecksumOf(key) ? 'same' : 'other';
   if (record.key !== undefined)
     return record.key === UNKNOWN_KEY && rules.sameStrand !== true ? 'unknown' : 'other';
   const recorded = recordedKeyOf(record);

@@ -63,6 +63,10 @@ export class Partitions {
     ];
   }
 
+  async detached(): Promise<readonly string[]> {
+    return (await this.#setAside()).map(({ name }) => name);
+  }
+
   async setAside({ name }: OldPartition): Promise<'done' | 'locked' | 'refused'> {
     const table = quoteTable(this.#table);
     const exchanged = this.#exchangeTableOf(name);

@@ -8,6 +8,7 @@ import { MysqlSourceError } from '../config/errors.js';
 import { readAccount } from '../connection/account.js';
 import { queryRows } from '../connection/connection.js';
 import { lockName } from '../connection/lock.js';
+import type { LongQueries } from '../connection/long-queries.js';
 import { RowMapper } from '../protocol/row-mapper.js';
 import { Partitions } from './partitions.js';
 import { keyOf } from './row-key.js';
@@ -19,7 +20,7 @@ import { Rows } from './rows.js';
 const LOCK = 'prune/';
 
 export async function prunedTable(
-  sql: MysqlClient,
+  { sql, queries }: { readonly sql: MysqlClient; readonly queries: LongQueries },
   { table, outbox }: MappedTable,
   config: MysqlConfig,
   request: PrunerRequest,
@@ -28,12 +29,13 @@ export async function prunedTable(
   const key = keyOf(indexes, table);
   const age = ageTest(request, table, key);
   const byAge = age.column !== null && indexes.some(({ columns }) => columns[0] === age.column);
-  const { id, fields } = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
+  const mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
+  const { id, fields } = mapper;
   return {
     label: table.label,
     idPrefix: outbox.idPrefix,
     rows: new Rows({ sql, table, key, id, fields, age, byAge }),
-    versions: new MysqlRowVersions(sql, table, key),
+    versions: new MysqlRowVersions({ sql, queries }, table, key, mapper),
     partitions: new Partitions(sql, table, age, request.log),
   };
 }

@@ -3,6 +3,7 @@ import {
   type HeldBack,
   type Offset,
   type OldPartition,
+  type OutboxEvent,
   type OutboxPruner,
   type Position,
   type PrunerRequest,
@@ -31,6 +32,7 @@ import { anchorOf, findSourceTables, tablesOf, type SourceTables } from '../cata
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { derivedServerId, randomServerId, type Connector } from '../connection/connection.js';
+import { LongQueries } from '../connection/long-queries.js';
 import { checkContinuity } from '../continuity/continuity.js';
 import { resumePoint } from '../continuity/resume-point.js';
 import { formatPoint, parseLogPosition, type LogPoint } from '../position/position.js';
@@ -55,11 +57,12 @@ export async function openPruner(
     const tables = await findSourceTables(sql, config);
     const all = tablesOf(tables, config);
     if (!request.dryRun) for (const statement of SESSION) await sql.run(statement);
+    const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const pruned: (PrunedTable & ErasableTable)[] = [];
     for (const mapped of all) {
       if (!request.dryRun) await checkDeletePrivilege(sql, mapped.table);
       if (request.dryRun || (await tryLock(sql, mapped.table)))
-        pruned.push(await prunedTable(sql, mapped, config, request));
+        pruned.push(await prunedTable({ sql, queries }, mapped, config, request));
     }
     if (pruned.length === 0 && all.length > 0) {
       sql.destroy();
@@ -163,10 +166,10 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     return super.partitions();
   }
 
-  erasure(ids: readonly string[]): Promise<RowErasure> {
+  erasure(isWanted: (row: OutboxEvent) => boolean): Promise<RowErasure> {
     const { erasable, rows, request } = this.#options;
     // Commit times are whole seconds, so the present one must end before any commit counts as later.
-    return findErasure(erasable, ids, async () => {
+    return findErasure(erasable, isWanted, async () => {
       const now = await rows.now();
       await pause(1_000 - (now % 1_000), request.signal);
       return now - (now % 1_000) + 999;

@@ -1,19 +1,32 @@
-import type { RowKey } from '@strandline/core';
+import type { OutboxEvent, RowKey } from '@strandline/core';
 import type { RowVersions, VersionedRow } from '@strandline/source-kit';
 import { backquoteName, backquoteTable, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import type { TableFacts } from '../catalog/table.js';
-import { queryBytes } from '../connection/connection.js';
+import { queryRows } from '../connection/connection.js';
+import type { LongQueries } from '../connection/long-queries.js';
+import { textOrNull, type RowMapper } from '../protocol/row-mapper.js';
 import { literalOf, textOf, type KeyColumn } from './row-key.js';
 
 /** A row's version is a checksum of all its columns. The text of a timestamp depends on the session's time zone, so its number is used. */
 export class MysqlRowVersions implements RowVersions {
   readonly #sql: MysqlClient;
+  readonly #queries: LongQueries;
+  readonly #facts: TableFacts;
+  readonly #mapper: RowMapper;
   readonly #table: string;
   readonly #key: readonly KeyColumn[];
   readonly #version: string;
 
-  constructor(sql: MysqlClient, table: TableFacts, key: readonly KeyColumn[]) {
+  constructor(
+    { sql, queries }: { readonly sql: MysqlClient; readonly queries: LongQueries },
+    table: TableFacts,
+    key: readonly KeyColumn[],
+    mapper: RowMapper,
+  ) {
     this.#sql = sql;
+    this.#queries = queries;
+    this.#facts = table;
+    this.#mapper = mapper;
     this.#table = backquoteTable(table);
     this.#key = key;
     const parts = table.columns.map(
@@ -22,16 +35,41 @@ export class MysqlRowVersions implements RowVersions {
     this.#version = `crc32(concat_ws(',', ${parts.join(', ')}))`;
   }
 
-  async read(keys: readonly RowKey[]): Promise<VersionedRow[]> {
-    const columns = this.#key.map(({ name }) => backquoteName(name)).join(', ');
-    const rows = await queryBytes(
+  async scan(visit: (event: OutboxEvent | null, row: () => VersionedRow) => void): Promise<void> {
+    const mapper = this.#mapper;
+    const mapped = [mapper.id, ...mapper.mapped.values()];
+    // Uses generated aliases, because mysql2 refuses some column names.
+    const selected = [
+      ...mapped.map(({ name, codec }) => codec.select(backquoteName(name))),
+      ...this.#key.map(({ name }) => backquoteName(name)),
+      this.#version,
+    ].map((term, index) => `${term} as cell${String(index)}`);
+    const recorded = { id: '0', ordinal: 0, commitTime: new Date().toISOString() };
+    const context = { id: '0', timestamp: Date.now(), recorded, position: (): string => '' };
+    for await (const page of this.#queries.pages(`select ${selected.join(', ')} from ${this.#table}`))
+      for (const cells of page) {
+        const [id = null] = cells;
+        const hasId = id !== null && mapper.fields.idOf(textOrNull(mapper.id, id)) !== null;
+        const row = { get: (column: number) => cells[mapper.needed.indexOf(column) + 1] };
+        visit(hasId ? mapper.fromQuery(row, context, 0) : null, () => ({
+          key: this.#key.map(({ type }, index) => textOf(cells[mapped.length + index] ?? null, type)),
+          version: String(cells.at(-1)),
+          objects: [],
+        }));
+      }
+  }
+
+  /** The server lists the triggers of a table only to a user with the privilege TRIGGER. */
+  async copyingTriggers(): Promise<string[]> {
+    const triggers = await queryRows(
       this.#sql,
-      `select ${columns}, ${this.#version} from ${this.#table} where ${this.#among(keys)}`,
+      `select trigger_name as name, action_statement as body from information_schema.triggers
+       where event_object_schema = ? and event_object_table = ? and event_manipulation = 'DELETE'`,
+      [this.#facts.schema, this.#facts.name],
     );
-    return rows.map((row) => ({
-      key: this.#key.map(({ type }, index) => textOf(row[index] ?? null, type)),
-      version: String(row.at(-1)),
-    }));
+    return triggers
+      .filter(({ body }) => /\b(insert|replace|call)\s/i.test(body ?? 'call '))
+      .map(({ name }) => `the trigger ${name ?? ''}`);
   }
 
   deletion(rows: readonly VersionedRow[]): string {

@@ -11,6 +11,7 @@ import {
   configure,
   askSource,
   LivePipeline,
+  PipelineError,
   type InstanceDetails,
   type InstanceView,
   type OperationsContext,
@@ -31,8 +32,8 @@ import {
   RECOVERY,
   Replays,
   tail,
-  type EraseOptions,
   type EraseReport,
+  type Projection,
   type PruneReport,
   type PruneRequest,
   type RebuildOptions,
@@ -50,6 +51,7 @@ import { destroy, type DestroyItem, type DestroyOptions } from '../operations/de
 import { diagnoseSource, diagnoseStores, rehearseStart } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
 import { findFormerOffset, findOtherServer } from '../operations/former-offset.js';
+import { findRecordedKey } from '../operations/recorded-key.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
 import { PRUNED_REBUILDS, rebuildsNeedRows } from '../operations/pruned-rebuilds.js';
@@ -59,8 +61,8 @@ import { VerifyOperations } from '../operations/verify.js';
 import { EventStates } from '../operations/wait/event-states.js';
 import { Waiters, type WaitOptions, type WaitResult } from '../operations/wait/waiters.js';
 import type { PipelineDefinition } from './definition.js';
-import { INTERNALS, type PipelineInternals } from './internals.js';
-import type { Pipeline } from './pipeline.js';
+import { INTERNALS, internalsOf, type PipelineInternals } from './internals.js';
+import type { EraseOptions, Pipeline } from './pipeline.js';
 import { adviseNextStart } from '../operations/start-refusal.js';
 
 /** Creates a pipeline without starting it. Throws `PIPELINE_CONFIG` for invalid options. */
@@ -71,6 +73,16 @@ export function definePipeline(options: PipelineDefinition): Pipeline {
 
 export function pipelineOf(config: PipelineConfig): Pipeline {
   return new PipelineFacade(config);
+}
+
+function projectionOf(pipeline: Pipeline): Projection {
+  const projection = internalsOf(pipeline)?.projection;
+  if (projection !== undefined) return projection;
+  throw new PipelineError(
+    'PIPELINE_CONTROL',
+    'One of the pipelines of the erasure is not a result of definePipeline() of this release.',
+    'Pass each as that function has returned it.',
+  );
 }
 
 /** Adds the history to delivery, and the commands that need recovery or work on a stopped pipeline. */
@@ -177,11 +189,24 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     return pruneOnce(request, this.#config, this.#context.signal, this.log);
   }
 
-  erase(options: EraseOptions): Promise<EraseReport> {
+  async erase(given: EraseOptions): Promise<EraseReport> {
+    const { pipelines = [], ...options } = { ...given };
+    const others = [pipelines].flat().filter((one) => one !== this);
+    const projections = [this.#projection(), ...others.map(projectionOf)];
     const { identity, signal, log } = this.#context;
     const checkIdentity = (dryRun: boolean): Promise<void> =>
       dryRun ? identity.checkEnvironment('read') : identity.check();
-    return erase(options, { config: this.#config, signal, log, checkIdentity });
+    return erase(options, { config: this.#config, projections, signal, log, checkIdentity });
+  }
+
+  #projection(): Projection {
+    return { config: this.#config, rebuild: (options) => this.rebuild(options) };
+  }
+
+  override async resolveKey(text: string, { searchesHistory = false } = {}): Promise<string> {
+    const resolving = super.resolveKey(text);
+    if (!searchesHistory || (await resolving.catch(() => text)) !== text) return resolving;
+    return (await findRecordedKey(this.#context, this.#config, text)) ?? resolving;
   }
 
   #warnOfPruning(): void {
@@ -205,6 +230,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     return (
       options && {
         options,
+        projection: this.#projection(),
         refuseCopy: () => context.identity.checkEnvironment('take over'),
         inboxNeeds,
         storedOffsets,

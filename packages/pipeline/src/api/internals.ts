@@ -1,5 +1,6 @@
 import type { Hazard, InboxNeeds, StrandlineError } from '@strandline/core';
 import type { AnyPipelineOptions, LoadingPipelineOptions } from '@strandline/delivery';
+import type { Projection } from '@strandline/recovery';
 import type { DestroyItem } from '../operations/destroy/destroy.js';
 import type { Reset } from '../operations/destroy/plan.js';
 import type { FormerOffsetView } from '../operations/former-offset.js';
@@ -13,6 +14,8 @@ export const INTERNALS: unique symbol = Symbol.for('strandline.internals');
 export interface PipelineInternals {
   /** As the user gave them. */
   readonly options: AnyPipelineOptions | LoadingPipelineOptions;
+  /** For the `erase` of another pipeline. */
+  readonly projection: Projection;
   /** Calls `load`. */
   inboxNeeds(): Promise<readonly InboxNeeds[]>;
   /** `destroy` for a pipeline that begins anew in its database. */

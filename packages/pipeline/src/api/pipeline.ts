@@ -22,7 +22,7 @@ import type {
   Totals,
 } from '@strandline/delivery';
 import type {
-  EraseOptions,
+  EraseOptions as KeyErasure,
   EraseReport,
   PruneReport,
   PruneRequest,
@@ -131,9 +131,9 @@ export interface Pipeline extends AsyncDisposable {
    */
   prune(request?: PruneRequest): Promise<PruneReport>;
   /**
-   * Gives up the events that one key has now in every pipeline of the outbox, and deletes their dead letters, stored payloads and outbox
-   * rows. Check `remainingRows` in the result. It works from any process, and can be repeated. Throws `PIPELINE_CONFIG` without `history`
-   * or an outbox table, and `PIPELINE_ERASE`.
+   * Gives up the events that some keys have now in every pipeline of the outbox, deletes their outbox rows, dead letters, stored payloads
+   * and keys, and rebuilds their keys if the pipeline has `onReplayStart`. Check `remains` and `unknownKeys` in the result. It works from
+   * any process, and can be repeated. Throws `PIPELINE_CONFIG` without `history` or an outbox table, `PIPELINE_ERASE` and `PLAN_CHANGED`.
    */
   erase(options: EraseOptions): Promise<EraseReport>;
   /**
@@ -177,8 +177,10 @@ export interface Pipeline extends AsyncDisposable {
   /**
    * Expands a key that a listing abbreviated, and returns any other text unchanged. Throws
    * `PIPELINE_KEY_UNKNOWN`.
+   *
+   * @param options `searchesHistory` also finds a key whose events are all settled, for which it may read the whole history
    */
-  resolveKey(text: string): Promise<string>;
+  resolveKey(text: string, options?: { readonly searchesHistory?: boolean }): Promise<string>;
   /** Returns a key's pending events, hold, dead letters and recent history. */
   key(key: string): Promise<KeyView>;
   /**
@@ -188,4 +190,9 @@ export interface Pipeline extends AsyncDisposable {
   payload(key: string, position: string, limit?: number): Promise<PayloadView>;
   /** Creates a bookmark at the current end of the log. Short for `bookmarks.create(name)`. */
   bookmark(name: string): Promise<Bookmark>;
+}
+
+export interface EraseOptions extends KeyErasure {
+  /** The other pipelines of the config. Each that reads the outbox and has `onReplayStart` rebuilds the keys that it gave the events. */
+  readonly pipelines?: readonly Pipeline[];
 }

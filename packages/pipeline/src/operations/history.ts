@@ -10,6 +10,7 @@ import {
 } from '@strandline/core';
 import {
   discardedAmong,
+  erasedKeyOf,
   matchLetter,
   pages,
   payloadViewOf,
@@ -21,7 +22,7 @@ import {
   type PayloadView,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { erasedRecords, isLogSpan } from '@strandline/recovery';
+import { erasedDeliveries, isLogSpan } from '@strandline/recovery';
 import { z } from 'zod';
 import { RecordedContent, type MissingContent } from './recorded-content.js';
 
@@ -33,11 +34,13 @@ export interface RecordedEvent {
   readonly transaction: string;
   /**
    * `pending`: read, and not handled yet. `parked`: it waits in the dead-letter table. `skipped`: its dead letter was skipped
-   * or discarded, or it was erased. `filtered`: the pipeline's `filter` dropped it.
+   * or discarded. `filtered`: the pipeline's `filter` dropped it. `erased`: by `erase`, whatever its state was before.
    */
-  readonly state: 'delivered' | 'pending' | 'parked' | 'skipped' | 'filtered';
+  readonly state: 'delivered' | 'pending' | 'parked' | 'skipped' | 'filtered' | 'erased';
   /** Set on a skipped event that was discarded, and so cannot be retried. */
   readonly discarded?: true;
+  /** An erased event is known to have been delivered before, so the destination has had a copy. */
+  readonly wasDelivered?: true;
   /** With `describe`: its type and, with the option `groups`, its group. If they are unknown, `row` says why. */
   readonly type?: string | null;
   readonly group?: string;
@@ -134,7 +137,7 @@ export class HistoryOperations implements HistoryClient {
     const { store } = this.#config;
     let found: RecordedEvent[] = [];
     for (const name of await this.#context.runner.storedNames()) {
-      const entries = await store.newest(name, key, limit + 1);
+      const entries = await store.newest(name, key, limit + 1, erasedKeyOf(key));
       if (entries.length === 0) continue;
       // Read in the order in which an event moves: from pending to the dead-letter table, and from there to a mark.
       const pending = new Set(await store.pendingIds(name));
@@ -148,13 +151,13 @@ export class HistoryOperations implements HistoryClient {
       }
       // Unknown counts as discarded, so that the list claims no delivery that it cannot show.
       const discarded = await discardedAmong(store, name, entries);
-      const erased = await erasedRecords(store, name, entries);
+      const erased = await erasedDeliveries(store, name, entries);
       const unknown = describe ? entries.filter((entry) => !described.has(entry)) : [];
       for await (const [entry, event] of this.#content.of(name, unknown))
         described.set(entry, this.#describe(event));
       const stateOf = (entry: HistoryEntry): RecordedEvent['state'] => {
         // An interrupted erasure can leave a dead letter, which a retry would deliver.
-        if (erased.has(entry)) return stored.get(entry) ?? 'skipped';
+        if (erased.has(entry)) return stored.get(entry) === 'parked' ? 'parked' : 'erased';
         if (entry.filtered === true) return 'filtered';
         if (discarded.has(entry)) return 'skipped';
         return stored.get(entry) ?? (pending.has(entry.id) ? 'pending' : 'delivered');
@@ -168,6 +171,7 @@ export class HistoryOperations implements HistoryClient {
           state: stateOf(entry),
           ...(stateOf(entry) === 'skipped' &&
             (gone.has(entry) || discarded.has(entry)) && { discarded: true as const }),
+          ...(erased.get(entry) === true && { wasDelivered: true as const }),
           ...described.get(entry),
         })),
       );
@@ -178,7 +182,7 @@ export class HistoryOperations implements HistoryClient {
 
   async payload(key: string, { id, position }: Pick<RecordedEvent, 'id' | 'position'>): Promise<PayloadView> {
     for (const name of await this.#context.runner.storedNames()) {
-      const newest = await this.#config.store.newest(name, key, SEARCHED_FOR_PAYLOAD);
+      const newest = await this.#config.store.newest(name, key, SEARCHED_FOR_PAYLOAD, erasedKeyOf(key));
       const entry = newest.find((one) => one.id === id && one.position === position);
       if (entry === undefined) continue;
       for await (const [, { event }] of this.#deadLettersOf(key, [entry])) return payloadViewOf(event);

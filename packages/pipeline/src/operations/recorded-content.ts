@@ -42,7 +42,7 @@ export class RecordedContent {
       });
       for (const entry of await erasedRecords(this.#store, pipeline, entries))
         if (left.delete(entry)) yield [entry, 'deleted'];
-      for await (const [entry, kept] of this.#kept(pipeline, entries))
+      for await (const [entry, kept] of this.#kept(pipeline, [...left]))
         for await (const [, event] of restore(restorer, [kept])) if (left.delete(entry)) yield [entry, event];
       for await (const found of restore(restorer, [...left])) if (left.delete(found[0])) yield found;
     } catch (error) {
@@ -59,6 +59,7 @@ export class RecordedContent {
     pipeline: string,
     entries: readonly HistoryEntry[],
   ): AsyncGenerator<readonly [HistoryEntry, HistoryEntry]> {
+    if (entries.length === 0) return;
     const nameOf = ({ id, position, checksum }: HistoryEntry): string =>
       JSON.stringify([id, position, checksum]);
     const wanted = new Map(entries.map((entry) => [nameOf(entry), entry]));

@@ -44,12 +44,16 @@ export class Partitions {
   }
 
   async list(cutoff: number): Promise<readonly OldPartition[]> {
-    const aside = await this.#sql.query<NameRow>(FIND_SET_ASIDE, [this.#mark]);
+    const aside = await this.detached();
     const old = await this.#old(cutoff);
     return [
-      ...aside.rows.map((row) => ({ name: nameOf(row), setAside: true })),
+      ...aside.map((name) => ({ name, setAside: true })),
       ...old.map((row) => ({ name: nameOf(row), setAside: false })),
     ];
+  }
+
+  async detached(): Promise<readonly string[]> {
+    return (await this.#sql.query<NameRow>(FIND_SET_ASIDE, [this.#mark])).rows.map(nameOf);
   }
 
   async setAside({ name }: OldPartition): Promise<'done' | 'locked' | 'refused'> {

@@ -1,5 +1,6 @@
 import type {
   HeldBack,
+  OutboxEvent,
   OutboxPruner,
   Position,
   PrunerRequest,
@@ -79,7 +80,7 @@ export async function openPruner(
     for (const mapped of all) {
       await checkPrivileges(sql, mapped.table, user, request.dryRun);
       if (holder !== null && !(await tryLock(holder, 'strandline/prune', String(mapped.table.oid)))) continue;
-      pruned.push(await prunedTable(sql, mapped, request));
+      pruned.push(await prunedTable(sql, mapped, config.nullKey, request));
       families.push(await findFamily(sql, mapped.table));
     }
     if (pruned.length === 0 && all.length > 0) {
@@ -108,6 +109,7 @@ export async function openPruner(
 async function prunedTable(
   sql: pg.Client,
   { table, outbox }: MappedTable,
+  nullKey: 'reject' | 'unordered',
   request: PrunerRequest,
 ): Promise<PrunedTable & ErasableTable> {
   const key = await findKey(sql, table);
@@ -119,7 +121,7 @@ async function prunedTable(
     label: table.name,
     idPrefix: outbox.idPrefix,
     rows: new Rows({ sql, table, key, id: outbox.id, idOf, age, byAge }),
-    versions: new PostgresRowVersions(sql, table, key),
+    versions: new PostgresRowVersions(sql, { table, outbox }, key, nullKey),
     partitions: new Partitions(sql, table, age, request.log),
   };
 }
@@ -174,8 +176,8 @@ class PostgresPruner extends SqlPruner implements OutboxPruner {
     return [...pipelinesBehind(end, readers, now), ...slotsBehind(end, slots)];
   }
 
-  erasure(ids: readonly string[]): Promise<RowErasure> {
-    return findErasure(this.#options.erasable, ids, () => this.#options.rows.now());
+  erasure(isWanted: (row: OutboxEvent) => boolean): Promise<RowErasure> {
+    return findErasure(this.#options.erasable, isWanted, () => this.#options.rows.now());
   }
 
   load(): Promise<ServerLoad> {

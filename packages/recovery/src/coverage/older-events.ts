@@ -11,6 +11,7 @@ import {
   stateOfOlderRows,
   stateOfUntrackedRows,
 } from './deleted-rows.js';
+import { erasedSince } from './erased-keys.js';
 import { mayHaveHadRows } from './first-rows.js';
 import { stateOf } from './gaps.js';
 import { findMissedRows } from './missed-rows.js';
@@ -54,9 +55,14 @@ export interface OlderEvents {
  */
 export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): Promise<OlderEvents> {
   const { isOrigin, outbox, fromTable, isStrict, keys } = range;
-  const expired = isOrigin ? new Set<string>() : await expiredKeys(timeline, range);
+  const erased = await erasedSince(timeline, range.after, isOrigin || !isStrict ? [] : (keys ?? []));
+  const others = keys && new Set([...keys].filter((key) => !erased.has(key)));
+  const expired =
+    isOrigin || (erased.size > 0 && others?.size === 0)
+      ? new Set<string>()
+      : await expiredKeys(timeline, { ...range, keys: others });
   const mayHaveExpired = (key: string | undefined): boolean =>
-    expired === null || (key !== undefined && expired.has(key));
+    key === undefined ? expired === null : (expired?.has(key) ?? !erased.has(key));
   const isTableAsked = expired === null || expired.size > 0;
   const { notes, steps } = timeline;
   const hasGaps = notes.gaps.size > 0 || notes.hasDoubts || steps.some(({ followsGap }) => followsGap);

@@ -14,9 +14,19 @@ import {
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { PipelineRegistry } from '../prune/registry.js';
+import type { Replay } from '../replay/report/replay.js';
+import type { RebuildOptions } from '../replay/request/options.js';
+
+/** A pipeline whose config this process has, so that it can rebuild its keys. */
+export interface Projection {
+  readonly config: PipelineConfig;
+  rebuild(options: RebuildOptions): Promise<Replay>;
+}
 
 export interface EraseRequest {
   readonly config: PipelineConfig;
+  /** The erasing pipeline is among them. */
+  readonly projections: readonly Projection[];
   readonly signal: AbortSignal;
   readonly log: Logger;
 }

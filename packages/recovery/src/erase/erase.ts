@@ -7,104 +7,115 @@ import { whileDeleting } from '../history/pin.js';
 import { PagedList } from '../ledger/ledger.js';
 import { HORIZON } from '../ledger/records.js';
 import { openErasure, refusal, requireErasable, type EraseContext, type EraseRequest } from './context.js';
+import { copiesOf, saveKeys } from './key-records.js';
+import { removeFromHistory, removeFromLists } from './key-removal.js';
 import { listEvents, type Listing } from './listing.js';
 import { beingRetried, refuseDuringReplay, whenRecorded, whenSettled } from './obstacles.js';
-import { findTraces, sharedErasureMarksOf, type Traces } from './traces.js';
+import { dueKeys, findParts, planOf, requireUnchanged, type Part } from './plan.js';
+import { findReaders } from './readers.js';
+import { rebuild } from './rebuilds.js';
+import { findRemains } from './remains.js';
+import { remainder, type EraseReport, type Remainder } from './report.js';
+import { sharedErasureMarksOf } from './traces.js';
 
 /*
- * Erases the events of one key from the outbox table, and from the history and the dead letters of every pipeline that
+ * Erases the events of some keys from the outbox table, and from the history and the dead letters of every pipeline that
  * reads it. The database's log cannot be edited, and may keep those events for a long time. So each event also gets an
  * _erasure mark_, which keeps it from being delivered again and explains why its row is gone.
  *
  * The steps, and what a crash after each leaves:
  *
- * 1. Wait until the key's events are recorded, list them, and check that every pipeline has settled them. Nothing has
- *    changed.
- * 2. Store the marks. From now on, neither a new session nor a replay delivers the events.
- * 3. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before
- *    step 2.
- * 4. Delete the stored payloads and the dead letters. The erasing pipeline comes last, because a second attempt lists
+ * 1. Wait until the keys' events are recorded, list them, and check that every pipeline has settled them. Show that
+ *    plan, and check that it still holds. Nothing has changed.
+ * 2. Note the keys, with all that the later steps destroy and a second attempt needs: the ids, the rows' large objects,
+ *    and the keys to rebuild.
+ * 3. Store the marks. From now on, neither a new session nor a replay delivers the events.
+ * 4. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before
+ *    step 3.
+ * 5. Delete the stored payloads and the dead letters. The erasing pipeline comes last, because a second attempt lists
  *    the events from its records.
- * 5. Delete the rows. They are already marked, so no check reports them as lost.
- * 6. Remove each pipeline's horizon, whose tally includes those rows, so that its owner checks the table anew. A
+ * 6. Delete the rows. They are already marked, so no check reports them as lost.
+ * 7. Remove each pipeline's horizon, whose tally includes those rows, so that its owner checks the table anew. A
  *    horizon that a crash leaves behind fails its next check, with the same result.
+ * 8. Remove the keys from the stores, and unlink the large objects.
+ * 9. Rebuild the projections, and note that. Until then, each attempt rebuilds them again.
+ * 10. Look for what remains.
  *
  * The next attempt lists and removes everything that a crash has left.
  */
 
 export interface EraseOptions {
-  /** Exactly as the events of this pipeline have it. */
-  readonly key: string;
+  /** One key, exactly as the events of this pipeline have it. */
+  readonly key?: string;
+  /** Several keys, instead of `key`. */
+  readonly keys?: readonly string[];
   /** Lists the events and makes the checks, and changes nothing. */
   readonly dryRun?: boolean;
   /**
-   * Called with the report of a dry run, before anything changes. Throw to cancel. It is not called if the key has no
-   * event.
+   * Called with the report of a dry run, before anything changes. Throw to cancel. It is not called if all keys are
+   * unknown.
    */
   readonly review?: (plan: EraseReport) => void | Promise<void>;
 }
 
-/** The records that one pipeline of the outbox had of the erased events. */
-export interface ErasedPipeline {
-  readonly name: string;
-  /** Entries of its history. They keep their ids and keys, and lose any payload. */
-  readonly entries: number;
-  readonly deadLetters: number;
-}
+const schema = z
+  .strictObject({
+    key: z.string().optional(),
+    keys: z.array(z.string()).min(1, 'must not be empty').optional(),
+    dryRun: z.boolean().default(false),
+    review: z
+      .custom<EraseOptions['review']>((value) => typeof value === 'function', 'must be a function')
+      .optional(),
+  })
+  .refine(({ key, keys }) => (key === undefined) !== (keys === undefined), 'must have either key or keys');
 
-export interface EraseReport {
-  /** The ids of the key's events. Empty if it has none, as when it is mistyped. */
-  readonly ids: readonly string[];
-  readonly pipelines: readonly ErasedPipeline[];
-  /**
-   * How many of the events had an outbox row, and how many still have one. The erasure is complete only if
-   * `remainingRows` is 0.
-   */
-  readonly rows: number;
-  readonly remainingRows: number;
-  /** SQL with which a privileged user deletes the remaining rows. Empty in a dry run, because the events must be marked first. */
-  readonly statements: readonly string[];
+/** The result of the steps that delete. */
+interface Removal {
+  readonly parts: readonly Part[];
+  /** The ids whose rows remain. */
+  readonly left: ReadonlySet<string>;
 }
-
-const schema = z.strictObject({
-  key: z.string(),
-  dryRun: z.boolean().default(false),
-  review: z
-    .custom<EraseOptions['review']>((value) => typeof value === 'function', 'must be a function')
-    .optional(),
-});
 
 /** See `Pipeline.erase`. */
 export async function erase(
   options: EraseOptions,
   request: EraseRequest & { readonly checkIdentity: (dryRun: boolean) => Promise<void> },
 ): Promise<EraseReport> {
-  const { key, dryRun, review } = validated(
+  const { key, keys, dryRun, review } = validated(
     schema,
     options,
     'erase',
     'PIPELINE_CONTROL',
     'Correct the options of the erasure.',
   );
+  const wanted = new Set(key === undefined ? keys : [key]);
   requireErasable(request.config);
   await request.checkIdentity(dryRun);
   await using context = await openErasure(request);
-  const listing = await listEvents(context, await whenRecorded(context, key), key);
-  if (listing.ids.size === 0) return reportOf(listing, []);
-  const traces = await check(context, listing);
-  const plan = reportOf(listing, traces);
+  const listing = await listEvents(context, await whenRecorded(context, wanted), wanted);
+  if (listing.keys.size === 0) return planOf(listing, wanted, []);
+  const shown = await check(context, listing);
+  const plan = planOf(listing, wanted, shown);
   if (dryRun) return plan;
-  await review?.(plan);
-  const readers = traces.map(({ reader }) => reader);
+  if (review !== undefined) {
+    await review(plan);
+    await requireUnchanged(
+      context,
+      listing,
+      shown,
+      await findParts(context, listing, await findReaders(context)),
+    );
+  }
   // `whileDeleting` makes new replays wait, and keeps them waiting for a while if its callback throws. After a refusal
   // no deletion is running, so the refusal is returned instead, and thrown below.
   const outcome = await whileDeleting(
     context.store,
-    readers.map(({ pipeline }) => pipeline),
+    shown.map(({ reader }) => reader.pipeline),
     async () => {
       try {
-        await refuseDuringReplay(context, readers);
-        await mark(context, listing, traces);
+        await refuseDuringReplay(context, shown);
+        await saveKeys(listing, shown);
+        await mark(context, listing, shown);
         return await remove(context, listing, await check(context, listing));
       } catch (error) {
         if (error instanceof StrandlineError && error.code === 'PIPELINE_ERASE') return error;
@@ -113,36 +124,29 @@ export async function erase(
     },
   );
   if (outcome instanceof Error) throw outcome;
-  return outcome;
+  return await finish(context, listing, planOf(listing, wanted, outcome.parts), { ...outcome, shown });
 }
 
-async function check(context: EraseContext, listing: Listing): Promise<readonly Traces[]> {
-  const readers = await whenSettled(context, listing.ids);
-  await refuseDuringReplay(context, readers);
-  const found: Traces[] = [];
-  for (const reader of readers) found.push(await findTraces(context, reader, listing));
-  const retrying = found.find(({ isRetrying }) => isRetrying);
-  if (retrying !== undefined) throw beingRetried(retrying.reader, listing.key);
-  return found;
+async function check(context: EraseContext, listing: Listing): Promise<readonly Part[]> {
+  const parts = await findParts(context, listing, await whenSettled(context, listing.ids));
+  await refuseDuringReplay(context, parts);
+  for (const { reader, retriedKey } of parts) if (retriedKey !== null) throw beingRetried(reader, retriedKey);
+  return parts;
 }
 
-async function mark(context: EraseContext, listing: Listing, traces: readonly Traces[]): Promise<void> {
-  await erasuresOf(context, traces).share(sharedErasureMarksOf(listing), listing.erasure.committedBy);
-  for (const { reader, marks } of traces) await addMarks(context.store, reader.pipeline, marks);
+async function mark(context: EraseContext, listing: Listing, parts: readonly Part[]): Promise<void> {
+  await erasuresOf(context, parts).share(sharedErasureMarksOf(listing), listing.erasure.committedBy);
+  for (const { reader, marks } of parts) await addMarks(context.store, reader.pipeline, marks);
 }
 
-async function remove(
-  context: EraseContext,
-  listing: Listing,
-  traces: readonly Traces[],
-): Promise<EraseReport> {
+async function remove(context: EraseContext, listing: Listing, parts: readonly Part[]): Promise<Removal> {
   const { store, letters, outbox } = context;
-  for (const { reader, marks, entries, letters: ids } of traces) {
+  for (const { reader, marks, entries, letters: ids, keys } of parts) {
     // The second check may have found further records, or a new pipeline.
     await addMarks(store, reader.pipeline, marks);
     await store.removeContent(reader.pipeline, entries);
     if (ids.length > 0 && (await letters.erase(reader.pipeline, ids)) === 'released')
-      throw beingRetried(reader, listing.key);
+      throw beingRetried(reader, keys.size === 1 ? [...keys.keys()][0] : undefined);
   }
   const rows = [...listing.rows.keys()];
   await listing.erasure.remove(rows).catch((error: unknown) => {
@@ -151,20 +155,73 @@ async function remove(
   });
   const existing = new Set(await existingAmong(outbox, [...listing.ids]));
   const gone = [...listing.ids].filter((id) => !existing.has(id));
-  await erasuresOf(context, traces).rowsAreGone(gone);
-  for (const { reader } of gone.length === 0 ? [] : traces) {
-    await markRowsGone(
-      store,
-      reader.pipeline,
-      gone.map((id) => reader.idOf(id)),
-    );
+  await erasuresOf(context, parts).rowsAreGone(gone);
+  for (const { reader } of gone.length === 0 ? [] : parts) {
+    await markRowsGone(store, reader.pipeline, gone.map(reader.idOf));
     await new PagedList(context.lists, reader.pipeline, HORIZON).remove();
   }
-  const remaining = rows.filter((id) => existing.has(id));
+  const left = new Set(rows.filter((id) => existing.has(id)));
+  for (const part of parts) await removeFromHistory(context, part, left);
+  for (const reader of listing.readers.filter(({ hasSameKeys }) => hasSameKeys))
+    await removeFromLists(context, reader, listing.keys);
+  return { parts, left };
+}
+
+/** The steps that need no announced deletion, for which a rebuild would wait. */
+async function finish(
+  context: EraseContext,
+  listing: Listing,
+  plan: EraseReport,
+  { parts, shown, left }: Removal & { readonly shown: readonly Part[] },
+): Promise<EraseReport> {
+  const { erasure } = listing;
+  const { copies, lacksRows } = copiesOf(listing);
+  const remainingCopies = await erasure.removeCopies(copies, lacksRows);
+  const remains: Remainder[] = remainingCopies.map(({ problem, remedy }) => remainder(null, problem, remedy));
+  if (left.size > 0)
+    remains.unshift(
+      remainder(
+        null,
+        `The outbox still has rows that this user could not delete: ${String(left.size)}. Their history entries keep the key until then.`,
+        'Run the statements as a privileged user. They leave a row that has changed since.',
+      ),
+    );
+  const rebuilds = new Map<string, EraseReport['pipelines'][number]['rebuild']>();
+  const after: Part[] = [];
+  // Only the keys that were shown are rebuilt.
+  for (const part of shown) {
+    const { projection, reader, stale: keys } = part;
+    if (projection === null || keys.length === 0) {
+      after.push(part);
+      continue;
+    }
+    const result = await rebuild(context, part, projection);
+    const rebuilt = new Set(result.rebuilt);
+    remains.push(...result.remains);
+    rebuilds.set(reader.pipeline, { keys, state: result.remains.length === 0 ? 'completed' : 'unfinished' });
+    after.push({ ...part, stale: keys.filter((one) => !rebuilt.has(one)) });
+  }
+  if (rebuilds.size > 0) await saveKeys(listing, after);
+  for (const part of parts) {
+    const planned = new Set(rebuilds.get(part.reader.pipeline)?.keys);
+    if (dueKeys(part).some((one) => !planned.has(one)))
+      remains.push(
+        remainder(
+          part.reader.pipeline,
+          'It has keys to rebuild that were not in the plan.',
+          'Rebuild the keys that the report lists for it.',
+        ),
+      );
+  }
   return {
-    ...reportOf(listing, traces),
-    remainingRows: remaining.length,
-    statements: listing.erasure.statements(remaining),
+    ...plan,
+    pipelines: plan.pipelines.map((one) => ({ ...one, rebuild: rebuilds.get(one.name) ?? null })),
+    remainingRows: left.size,
+    statements: [
+      ...erasure.statements([...left]),
+      ...remainingCopies.flatMap(({ statements }) => statements),
+    ],
+    remains: [...remains, ...(await findRemains(context, listing, parts, left))],
   };
 }
 
@@ -175,15 +232,6 @@ async function existingAmong(outbox: EraseContext['outbox'], ids: readonly strin
   return found;
 }
 
-function erasuresOf({ config }: EraseContext, traces: readonly Traces[]): Erasures {
-  return new Erasures(config, traces.at(-1)?.reader.offset.identity ?? {});
-}
-
-function reportOf({ ids, rows }: Listing, traces: readonly Traces[]): EraseReport {
-  const pipelines = traces.map(({ reader, entries, letters }) => ({
-    name: reader.pipeline,
-    entries: entries.length,
-    deadLetters: letters.length,
-  }));
-  return { ids: [...ids], pipelines, rows: rows.size, remainingRows: rows.size, statements: [] };
+function erasuresOf({ config }: EraseContext, parts: readonly Part[]): Erasures {
+  return new Erasures(config, parts.at(-1)?.reader.offset.identity ?? {});
 }

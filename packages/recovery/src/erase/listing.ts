@@ -4,148 +4,155 @@ import {
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
-  type OutboxEvent,
   type RowErasure,
 } from '@strandline/core';
 import { matchByKey, pages, parkable } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
-import { rowsWithIds } from '../history/recorded-rows.js';
+import { expiredAmong } from '../history/expired-keys.js';
+import { HistoryNotes } from '../history/notes.js';
 import { recordsOfId } from '../history/row-matcher.js';
+import { entriesOfKeys } from '../history/stretches.js';
+import type { ErasedKey } from '../ledger/records.js';
 import { refusal, type EraseContext } from './context.js';
 import type { Reader } from './readers.js';
 
 /** Dead letters in each page. */
 const PAGE = 1_000;
 
-/** The events of a key at one moment, without their content. All ids are in the form that the erasing pipeline uses. */
+/** The events of some keys at one moment, without their content. All ids are in the form that the erasing pipeline uses. */
 export interface Listing {
-  readonly key: string;
+  /** The ids of each key that has or has had events. One whose events have all expired and been pruned has none. */
+  readonly keys: ReadonlyMap<string, ReadonlySet<string>>;
   readonly ids: ReadonlySet<string>;
-  /** The key's outbox rows, by id. */
+  /** The keys' outbox rows, by id. */
   readonly rows: ReadonlyMap<string, HistoryEntry>;
-  /** The key's history entries and dead letters, whose rows may be gone. */
+  /** The keys' history entries and dead letters, whose rows may be gone. */
   readonly records: readonly HistoryEntry[];
   /** The ids in `records` that now belong to a row of another key. */
   readonly taken: ReadonlySet<string>;
+  /** By key, what earlier erasures have noted in the erasing pipeline. */
+  readonly earlier: ReadonlyMap<string, ErasedKey>;
+  /** The keys that may have had events of which no trace is left. */
+  readonly pruned: ReadonlySet<string>;
+  /** The pipelines as they were before the list was made. Each had recorded the keys' events up to its offset. */
+  readonly readers: readonly [...Reader[], Reader];
   readonly erasure: RowErasure;
 }
 
 /**
- * Lists a key's events from the histories, the dead letters and the outbox table. It reads the whole table instead of
+ * Lists the events of the keys from the histories, the dead letters and the outbox. It reads each whole table instead of
  * filtering in SQL, because the key can be a JSON path, several columns or a function of the row.
  */
 export async function listEvents(
   context: EraseContext,
-  readers: readonly Reader[],
-  key: string,
+  readers: Listing['readers'],
+  wanted: ReadonlySet<string>,
 ): Promise<Listing> {
-  const { outbox, pruner, signal } = context;
+  const { config, outbox, pruner, store, lists } = context;
+  const own = readers.at(-1) as Reader;
   const hidden = await outbox.hiddenTables();
   if (hidden !== null)
     throw refusal('Some outbox tables may be hidden from this user, with rows of the key.', hidden);
-  if (await outbox.hasRowsWithoutId())
+  // The records are read before the table. Otherwise an event that commits in between would be listed without its row.
+  const records: HistoryEntry[] = [];
+  for (const reader of readers.filter(({ hasSameKeys }) => hasSameKeys))
+    for await (const record of recordsOfKeys(context, reader, wanted))
+      records.push({ ...record, id: reader.ownIdOf(record.id) });
+  const recorded = new Set(records.map(({ id }) => id));
+  const [rows, taken] = [new Map<string, HistoryEntry>(), new Map<string, string>()];
+  const erasure = await pruner.erasure((read) => {
+    const row = parkable(read);
+    if (wanted.has(row.key)) rows.set(row.id, { ...entryOf(row, false), content: null });
+    else if (recorded.has(row.id)) taken.set(row.id, row.key);
+    return wanted.has(row.key);
+  });
+  if (erasure.hasRowsWithoutId)
     throw refusal(
       'The outbox has rows without an id, which cannot be listed.',
       'Give them ids, or delete them.',
     );
-  // The records are read before the table. Otherwise an event that commits in between would be listed without its row.
-  const records: HistoryEntry[] = [];
-  for (const reader of readers.filter(({ hasSameKeys }) => hasSameKeys))
-    for await (const record of recordsOfKey(context, reader, key))
-      records.push({ ...record, id: reader.ownIdOf(record.id) });
-  // The scan needs a reader of its own, because it occupies its connection while the rows are fetched.
-  const second = await context.config.source.outbox({
-    pipeline: context.config.name,
-    signal,
-    log: context.log,
-  });
-  const found: string[] = [];
-  try {
-    for await (const ids of second?.scan('all') ?? [])
-      for await (const row of rowsOf(context, ids)) if (row.key === key) found.push(row.id);
-  } finally {
-    await second?.close();
-  }
-  const erasure = await pruner.erasure(found);
   if (erasure.sharedId !== null)
     throw refusal(
       `Several outbox rows have the id ${erasure.sharedId}, so it does not name one event.`,
       'Give them different ids, or delete them.',
     );
-  // `pruner.erasure` has fixed which version of each row it will delete. The rows are read again, because one may have
-  // changed before that.
-  const rows = new Map<string, HistoryEntry>();
-  for await (const row of rowsOf(context, found))
-    if (row.key === key) rows.set(row.id, { ...entryOf(row, false), content: null });
-  const ids = new Set([...rows.keys(), ...records.map(({ id }) => id)]);
-  const taken = new Set<string>();
-  for await (const row of rowsOf(
-    context,
-    [...ids].filter((one) => !rows.has(one)),
-  )) {
-    await requireOtherEvent(context, readers.at(-1), row);
-    taken.add(row.id);
+  await requireOtherEvents(context, own, taken);
+  const earlier = await own.erasedKeys.read(wanted);
+  const expired = await expiredAmong({ lists, store, pipeline: config.name }, wanted);
+  const keys = new Map([...wanted].map((key) => [key, new Set<string>()]));
+  const ids = new Set<string>();
+  const formerly = [...earlier].flatMap(([key, record]) => record.ids.map((id) => ({ key, id })));
+  for (const { key, id } of [...rows.values(), ...records, ...formerly]) {
+    keys.get(key)?.add(id);
+    ids.add(id);
   }
-  return { key, ids, rows, records, taken, erasure };
+  for (const [key, { size }] of keys)
+    if (size === 0 && !earlier.has(key) && expired?.has(key) !== true) keys.delete(key);
+  const { hasDeletedRows } = await HistoryNotes.read(lists, config.name);
+  const pruned = new Set(hasDeletedRows ? (expired ?? keys.keys()) : []);
+  return { keys, ids, rows, records, taken: new Set(taken.keys()), earlier, pruned, readers, erasure };
 }
 
 /**
- * Checks a row that has a listed id but another key. If Ann's event had the id 7, and row 7 is now Bob's, the row may
+ * Checks the rows that have a listed id but another key. If Ann's event had the id 7, and row 7 is now Bob's, the row may
  * be a later event that has reused the id. It may also be Ann's row with its key overwritten, which still has her
  * payload. The erasure is refused if the history has that id, but never with Bob's key.
  */
-async function requireOtherEvent(
+async function requireOtherEvents(
   { config, store }: EraseContext,
-  own: Reader | undefined,
-  { id, key }: OutboxEvent,
+  { keysChangedAt }: Reader,
+  keysById: ReadonlyMap<string, string>,
 ): Promise<void> {
-  const recorded = (await store.lookUp(config.name, [id], { entries: true })).get(id);
-  const rules = { keysChangedAt: own?.keysChangedAt ?? '' };
-  if (!recorded || recordsOfId(id, recorded).some((one) => matchByKey(one, key, rules) !== 'other')) return;
-  throw refusal(
-    `The key has had an event, but the row with its id ${id} has another key, which the history does not know.`,
-    advise`If the row's key was overwritten, restore it or delete the row. If it is a new row, let the pipeline deliver it. After a gap, that may need ${strandline('verify', '--repair')}.`,
-  );
+  if (keysById.size === 0) return;
+  for (const [id, recorded] of await store.lookUp(config.name, [...keysById.keys()], { entries: true })) {
+    const key = keysById.get(id) ?? '';
+    if (recordsOfId(id, recorded).some((one) => matchByKey(one, key, { keysChangedAt }) !== 'other'))
+      continue;
+    throw refusal(
+      `The key has had an event, but the row with its id ${id} has another key, which the history does not know.`,
+      advise`If the row's key was overwritten, restore it or delete the row. If it is a new row, let the pipeline deliver it. After a gap, that may need ${strandline('verify', '--repair')}.`,
+    );
+  }
 }
 
-export function lettersOf(
+/** Every dead letter of a pipeline, with its key. That is the true one even if its text is damaged, provided that it is among `keys`. */
+export async function* lettersOf(
   { letters }: EraseContext,
   pipeline: string,
-  key?: string,
-): AsyncGenerator<readonly DeadLetter[]> {
-  return pages((after) => letters.list(pipeline, key === undefined ? {} : { key }, { after, limit: PAGE }));
+  keys: Iterable<string>,
+): AsyncGenerator<readonly [DeadLetter, key: string]> {
+  const list = (filter: { key?: string }): AsyncGenerator<readonly DeadLetter[]> =>
+    pages((after) => letters.list(pipeline, filter, { after, limit: PAGE }));
+  let trueKeys: Map<string, string> | undefined;
+  for await (const page of list({}))
+    for (const letter of page) {
+      if (letter.failure?.error.code === 'LETTERS_DAMAGED' && trueKeys === undefined) {
+        trueKeys = new Map();
+        // The store finds a dead letter by the hash of its key.
+        for (const key of keys)
+          for await (const ofKey of list({ key })) for (const { id } of ofKey) trueKeys.set(id, key);
+      }
+      yield [letter, trueKeys?.get(letter.id) ?? letter.event.key];
+    }
 }
 
-export function entryOfLetter({ event, reason }: DeadLetter): HistoryEntry {
-  const entry = { ...entryOf(event, false), content: null };
+export function entryOfLetter({ event, reason }: DeadLetter, key: string): HistoryEntry {
+  const entry = { ...entryOf(event, false), key, content: null };
   return reason === 'undeliverable' ? { ...entry, checksum: UNDELIVERABLE_CHECKSUM } : entry;
 }
 
 /**
- * The key's history entries and dead letters in one pipeline. Those from before a change of the key mapping are left
- * out, because the same text then meant another key, such as order 42 instead of customer 42.
+ * The history entries and dead letters of the keys in one pipeline. Those from before a change of the key mapping are
+ * left out, because the same text then meant another key, such as order 42 instead of customer 42.
  */
-async function* recordsOfKey(
+export async function* recordsOfKeys(
   context: EraseContext,
   { pipeline, keysChangedAt }: Reader,
-  key: string,
+  keys: ReadonlySet<string>,
 ): AsyncGenerator<HistoryEntry> {
-  const { store } = context;
-  const isOfKey = (entry: HistoryEntry): boolean =>
-    entry.key === key && entry.transaction.commitTime > keysChangedAt;
-  for (const { id: span } of (await store.state(pipeline))?.spans ?? [])
-    for await (const page of store.read(pipeline, { span, key, content: false })) yield* page.filter(isOfKey);
-  // The store finds a dead letter under its key even if the key's text is damaged there.
-  for await (const page of lettersOf(context, pipeline, key))
-    yield* page.map((letter) => ({ ...entryOfLetter(letter), key })).filter(isOfKey);
-}
-
-async function* rowsOf(
-  { outbox, signal }: EraseContext,
-  ids: readonly string[],
-): AsyncGenerator<OutboxEvent> {
-  for await (const [rows] of rowsWithIds(outbox, ids)) {
-    signal.throwIfAborted();
-    yield* rows.filter((row) => row !== null).map(parkable);
-  }
+  const isWanted = ({ key, transaction }: Pick<HistoryEntry, 'key' | 'transaction'>): boolean =>
+    keys.has(key) && transaction.commitTime > keysChangedAt;
+  for await (const page of entriesOfKeys(context.store, pipeline, [...keys])) yield* page.filter(isWanted);
+  for await (const [letter, key] of lettersOf(context, pipeline, keys))
+    if (isWanted({ key, transaction: letter.event.transaction })) yield entryOfLetter(letter, key);
 }

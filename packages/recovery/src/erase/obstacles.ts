@@ -15,6 +15,7 @@ import { finishOrAbandon } from '../prune/history-guard.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import { refusal, type EraseContext } from './context.js';
 import { findReaders, unchecked, type Reader } from './readers.js';
+import type { Traces } from './traces.js';
 
 /*
  * An owner looks for erasure marks only when its session begins. If event 7 were erased while it still waited in the
@@ -39,11 +40,14 @@ export function whenSettled(context: EraseContext, ids: ReadonlySet<string>): Re
 }
 
 /**
- * Like `whenSettled`, for all events that the key has had so far. An event whose row was deleted before a pipeline read
+ * Like `whenSettled`, for all events that the keys have had so far. An event whose row was deleted before a pipeline read
  * it exists only in the log, and can be listed only once a history has recorded it.
  */
-export function whenRecorded(context: EraseContext, key: string): ReturnType<typeof findReaders> {
-  return whenPassed(context, ({ hasSameKeys }, event) => hasSameKeys && parkable(event).key === key);
+export function whenRecorded(
+  context: EraseContext,
+  keys: ReadonlySet<string>,
+): ReturnType<typeof findReaders> {
+  return whenPassed(context, ({ hasSameKeys }, event) => hasSameKeys && keys.has(parkable(event).key));
 }
 
 async function whenPassed(
@@ -68,12 +72,16 @@ async function whenPassed(
 /**
  * Throws `PIPELINE_ERASE` while a replay of any of the pipelines is running or unfinished. A replay may have read the
  * key's events already, and an unfinished rebuild has records of the events that it has yet to deliver.
+ *
+ * Events that an earlier erasure has marked are safe from any replay since. So an erasure can be repeated while its own
+ * closing rebuild is unfinished, and then continues that.
  */
 export async function refuseDuringReplay(
   { config, store }: EraseContext,
-  readers: readonly Reader[],
+  traces: readonly Traces[],
 ): Promise<void> {
-  for (const { pipeline } of readers) {
+  if (traces.every(({ unmarked }) => unmarked.size === 0)) return;
+  for (const { pipeline } of traces.map(({ reader }) => reader)) {
     const controls = pipeline === config.name ? config.offsets.controls : undefined;
     if (!(await isPinned(store, pipeline, controls))) continue;
     const remedy = finishOrAbandon(await pinningReplays(store, pipeline, controls));
@@ -84,15 +92,16 @@ export async function refuseDuringReplay(
   }
 }
 
-export function beingRetried({ pipeline, hasSameKeys }: Reader, key: string): Error {
+export function beingRetried({ pipeline, hasSameKeys }: Reader, key: string | undefined): Error {
   // Discarding is suggested only for a pipeline with the same keys. Under another mapping, the key can have other
   // people's events too.
-  const ifHeld = hasSameKeys
-    ? givingUp(
-        advise`If the key is held, release it, or run ${deadLettersCommand('discard', key)}.`,
-        "all the key's dead letters",
-      )
-    : 'If the key is held, release it.';
+  const ifHeld =
+    hasSameKeys && key !== undefined
+      ? givingUp(
+          advise`If the key is held, release it, or run ${deadLettersCommand('discard', key)}.`,
+          "all the key's dead letters",
+        )
+      : 'If the key is held, release it.';
   return refusal(
     `A dead letter with one of these events is on its way to the handler of the pipeline ${pipeline}.`,
     forPipeline(

@@ -1,6 +1,8 @@
 import { advise, forPipeline, type Offset, type Remedy } from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf, RETIRE } from '@strandline/delivery';
+import { ErasedKeys } from '../history/erased-keys.js';
 import { HistoryNotes } from '../history/notes.js';
+import type { Ledger } from '../ledger/ledger.js';
 import { START_ENTRIES } from '../ledger/records.js';
 import { leftBehind } from '../prune/blockers.js';
 import { idFor } from '../prune/history-guard.js';
@@ -12,16 +14,19 @@ export interface Reader {
   readonly pipeline: string;
   /** Where the pipeline's next start would resume. This is always in the log, never in a snapshot or repair. */
   readonly offset: Offset;
-  /** Whether the pipeline gives each row the same key as the erasing pipeline does. */
+  /** Whether the pipeline gives each row the same key as the erasing pipeline does. Two key functions may differ, so they never count. */
   readonly hasSameKeys: boolean;
   /** When its key mapping last changed, in ISO 8601. Empty if it never has. */
   readonly keysChangedAt: string;
+  /** Its notes when it was found. */
+  readonly ledger: Ledger;
+  readonly erasedKeys: ErasedKeys;
   /**
    * `idOf` translates an event id of the erasing pipeline into this pipeline's id for the same row. `ownIdOf` does the
    * reverse.
    */
-  idOf(id: string): string;
-  ownIdOf(id: string): string;
+  readonly idOf: (id: string) => string;
+  readonly ownIdOf: (id: string) => string;
 }
 
 /** Every pipeline that reads the outbox, with the erasing one last. Throws `PIPELINE_ERASE` if one cannot be checked. */
@@ -121,8 +126,11 @@ async function readerOf(
   return {
     pipeline,
     offset,
-    hasSameKeys: pipeline === config.name || keys === configured,
+    hasSameKeys:
+      pipeline === config.name || (keys === configured && config.source.keyMapping?.isComputed !== true),
     keysChangedAt: notes.keysChangedAt,
+    ledger: notes.all,
+    erasedKeys: new ErasedKeys(lists, pipeline, notes.keysChangedAt),
     idOf: (id) => idFor(identity, own.identity, id),
     ownIdOf: (id) => idFor(own.identity, identity, id),
   };

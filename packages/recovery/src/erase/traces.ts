@@ -1,10 +1,20 @@
-import { isReusableId, type EntryPlace, type ErasureMark, type RecordedId } from '@strandline/core';
-import { matchByKey, UNKNOWN_KEY } from '@strandline/delivery';
+import {
+  comparableKey,
+  isReusableId,
+  type DeadLetterState,
+  type EntryPlace,
+  type ErasureMark,
+  type HistoryEntry,
+  type RecordedEntry,
+  type RecordedId,
+} from '@strandline/core';
+import { discardedAmong, isErasedKey, matchByKey, UNKNOWN_KEY } from '@strandline/delivery';
 import {
   byId,
   fitsRecord,
   hasCommitTime,
   erasureMarkOfRecord,
+  marksById,
   overlaps,
   traitsOfRecord,
   type EventTrace,
@@ -24,64 +34,157 @@ import type { Reader } from './readers.js';
 export interface Traces {
   readonly reader: Reader;
   readonly marks: readonly ErasureMark[];
-  readonly entries: readonly EntryPlace[];
+  readonly entries: readonly (EntryPlace & { readonly key: string })[];
   /** The ids of the dead letters. */
   readonly letters: readonly string[];
-  /** Whether one of those dead letters has been released, so that the pipeline may be retrying it. */
-  readonly isRetrying: boolean;
+  /** The key of one of those dead letters that has been released, so that the pipeline may be retrying it. */
+  readonly retriedKey: string | null;
+  /** By id, the keys that its records have under its present mapping. This and the following have the erasing pipeline's ids. */
+  readonly keysById: ReadonlyMap<string, readonly string[]>;
+  /** The ids that no earlier erasure has marked here. */
+  readonly unmarked: ReadonlySet<string>;
+  /** As in `ErasedPipeline`. */
+  readonly delivered: readonly string[];
+  readonly mayHaveDelivered: readonly string[];
 }
 
 /** What is known of one listed id. */
 interface ListedId {
-  readonly key: string;
-  readonly row: EventTrace | undefined;
+  /** There are several if the id was reused. */
+  readonly keys: readonly string[];
+  readonly row: HistoryEntry | undefined;
   readonly records: readonly EventTrace[];
   readonly isTaken: boolean;
 }
 
+type Letter = HistoryEntry & { readonly letter: string; readonly state: DeadLetterState };
+type Entry = RecordedEntry & { readonly id: string };
+type PipelineRecord = EventTrace | Entry | Letter;
+
+/** A pipeline's records of one listed id. */
+interface OfId {
+  readonly id: string;
+  readonly ownId: string;
+  readonly row: HistoryEntry | undefined;
+  readonly chosen: readonly PipelineRecord[];
+  /** The marks of earlier erasures. */
+  readonly earlier: readonly ErasureMark[];
+}
+
 export async function findTraces(context: EraseContext, reader: Reader, listing: Listing): Promise<Traces> {
+  const { pipeline, keysChangedAt } = reader;
+  const found = await chooseRecords(context, reader, listing);
+  const all = found.flatMap(({ chosen }) => chosen);
+  const [entries, letters] = [all.filter(isEntry), all.filter(isLetter)];
+  const discarded = new Set((await discardedOf(context, reader, found)).map(({ id }) => id));
+  const traces = {
+    marks: [] as ErasureMark[],
+    keysById: new Map<string, string[]>(),
+    unmarked: new Set<string>(),
+    delivered: [] as string[],
+    mayHaveDelivered: [] as string[],
+  };
+  for (const one of found) {
+    const { id, ownId, row, chosen, earlier } = one;
+    const wasDelivered = discarded.has(id) ? false : deliveryOf(one);
+    if (wasDelivered !== false) traces[wasDelivered ? 'delivered' : 'mayHaveDelivered'].push(ownId);
+    const marks = erasureMarksOf(id, chosen, row, reader, listing);
+    traces.marks.push(...marks.map((mark) => (wasDelivered === true ? { ...mark, wasDelivered } : mark)));
+    const isRowMarked = (mark: ErasureMark): boolean =>
+      mark.hasRow && row !== undefined && fitsRecord({ ...mark, from: 0, to: Infinity }, row);
+    if (
+      !chosen.every((record) => isMarked(record, earlier)) ||
+      (row !== undefined && reader.hasSameKeys && !earlier.some(isRowMarked))
+    )
+      traces.unmarked.add(ownId);
+    const keys = chosen.flatMap((record) =>
+      'key' in record && isRealKey(record.key) && (record.transaction?.commitTime ?? '') > keysChangedAt
+        ? record.key
+        : [],
+    );
+    if (keys.length > 0) traces.keysById.set(ownId, keys);
+  }
+  const outcomes = letters.length === 0 ? [] : await context.letters.outcomes?.(pipeline, letters);
+  return {
+    ...traces,
+    reader,
+    entries,
+    letters: letters.map(({ letter }) => letter),
+    retriedKey: outcomes?.find(({ outcome }) => outcome === 'released')?.key ?? null,
+  };
+}
+
+/** False for the digest of an erased key, and for the text that stands in for a missing key. */
+export function isRealKey(key: string): boolean {
+  return comparableKey(key) === key && !isErasedKey(key);
+}
+
+async function chooseRecords(context: EraseContext, reader: Reader, listing: Listing): Promise<OfId[]> {
   const { pipeline } = reader;
   const ownIds = new Map([...listing.ids].map((id) => [reader.idOf(id), id]));
   const recorded = await context.store.lookUp(pipeline, [...ownIds.keys()], { entries: true });
-  const stored: (EventTrace & { readonly key: string; readonly letter: string })[] = [];
-  // These have the key even if its text is damaged in the store.
-  const ofKey = new Set<string>();
-  for await (const page of lettersOf(context, pipeline, listing.key))
-    for (const { id } of page) ofKey.add(id);
-  for await (const page of lettersOf(context, pipeline))
-    for (const letter of page) {
-      const key = ofKey.has(letter.id) ? listing.key : letter.event.key;
-      if (ownIds.has(letter.event.id)) stored.push({ ...entryOfLetter(letter), key, letter: letter.id });
-    }
+  const marks = await marksById(context.store, pipeline, [...ownIds.keys()]);
+  const stored: Letter[] = [];
+  for await (const [letter, key] of lettersOf(context, pipeline, [...listing.keys.keys()]))
+    if (ownIds.has(letter.event.id))
+      stored.push({ ...entryOfLetter(letter, key), letter: letter.id, state: letter.state });
   const [lettersById, listedById] = [byId(stored), byId(listing.records)];
-  const found = { marks: [] as ErasureMark[], entries: [] as EntryPlace[], letters: [] as typeof stored };
-  for (const [id, ownId] of ownIds) {
-    const listed = {
-      key: listing.key,
-      row: listing.rows.get(ownId),
-      records: listedById.get(ownId) ?? [],
-      isTaken: listing.taken.has(ownId),
-    };
-    const [history, letters] = [recordsInOrder(id, recorded.get(id)), lettersById.get(id) ?? []];
+  return [...ownIds].map(([id, ownId]) => {
+    const [row, records = [], earlier = []] = [listing.rows.get(ownId), listedById.get(ownId), marks.get(id)];
+    const keys = [...(row ? [row] : []), ...records].map(({ key }) => key);
+    const listed = { keys, row, records, isTaken: listing.taken.has(ownId) };
     // Leaves out any event that has reused the id since the list was made.
-    const all = [...letters, ...history].filter(
+    const all = [...(lettersById.get(id) ?? []), ...recordsInOrder(id, recorded.get(id))].filter(
       (one) => !hasCommitTime(one) || traitsOfRecord(one).from <= listing.erasure.committedBy,
     );
-    const chosen = all.filter((record) => isListed(record, all, listed, reader));
-    found.marks.push(...erasureMarksOf(id, chosen, listed.row, reader, listing));
-    found.entries.push(
-      ...history.flatMap((record) => ('span' in record && chosen.includes(record) ? record : [])),
+    // If only an earlier erasure has listed the id, its marks are all that tells the event from others.
+    const chosen = all.filter((record) =>
+      keys.length === 0 ? isMarked(record, earlier) : isListed(record, all, listed, reader),
     );
-    found.letters.push(...letters.filter((letter) => chosen.includes(letter)));
-  }
-  const outcomes =
-    found.letters.length === 0 ? [] : await context.letters.outcomes?.(pipeline, found.letters);
-  return {
-    ...found,
-    reader,
-    letters: found.letters.map(({ letter }) => letter),
-    isRetrying: outcomes?.some(({ outcome }) => outcome === 'released') === true,
-  };
+    return { id, ownId, row, chosen, earlier };
+  });
+}
+
+/**
+ * Whether the pipeline has delivered the event, unless it was discarded. Null if that is unknown. An earlier erasure has
+ * deleted any dead letter, so an entry without one then proves nothing.
+ */
+function deliveryOf({ chosen, earlier }: OfId): boolean | null {
+  const marks = earlier.filter(
+    (mark) => chosen.length === 0 || chosen.some((record) => fitsRecord(mark, record)),
+  );
+  const [letters, entries] = [chosen.filter(isLetter), chosen.filter(isEntry)];
+  if (marks.some(({ wasDelivered }) => wasDelivered) || letters.some(({ state }) => state === 'handled'))
+    return true;
+  if (letters.length > 0 || (entries.length > 0 && entries.every(({ filtered }) => filtered))) return false;
+  return chosen.length === 0 || marks.length > 0 ? null : true;
+}
+
+/** A discard mark has the key, which for an expired entry only the row can supply. */
+async function discardedOf(
+  { store }: EraseContext,
+  { pipeline, hasSameKeys }: Reader,
+  found: readonly OfId[],
+): Promise<readonly { readonly id: string }[]> {
+  const events = found.flatMap(({ id, row, chosen }) =>
+    chosen.flatMap((record) => {
+      if (isEntry(record)) return [record];
+      return hasSameKeys && row !== undefined && !isLetter(record) ? [{ id, key: row.key }] : [];
+    }),
+  );
+  return events.length === 0 ? [] : [...(await discardedAmong(store, pipeline, events)).keys()];
+}
+
+function isMarked(record: EventTrace, marks: readonly ErasureMark[]): boolean {
+  return marks.some((mark) => fitsRecord(mark, record));
+}
+
+function isEntry(record: PipelineRecord): record is Entry {
+  return 'span' in record;
+}
+
+function isLetter(record: PipelineRecord): record is Letter {
+  return 'letter' in record;
 }
 
 /**
@@ -121,10 +224,7 @@ function erasureMarkOfRow(row: EventTrace, committedBy: number): ErasureMark {
 }
 
 /** Oldest first. */
-function recordsInOrder(
-  id: string,
-  recorded: RecordedId | undefined,
-): readonly (EventTrace | (EventTrace & EntryPlace))[] {
+function recordsInOrder(id: string, recorded: RecordedId | undefined): readonly PipelineRecord[] {
   if (recorded === undefined) return [];
   const entries = (recorded.entries ?? []).map((entry) => ({ ...entry, id }));
   const expired = expiredRecordOf(id, recorded);
@@ -141,12 +241,12 @@ function recordsInOrder(
 function isListed(
   record: EventTrace,
   all: readonly EventTrace[],
-  { key, row, records, isTaken }: ListedId,
+  { keys, row, records, isTaken }: ListedId,
   { hasSameKeys, keysChangedAt }: Reader,
 ): boolean {
   if (!isReusableId(record.id) && !isTaken) return true;
-  const byKey = hasSameKeys ? matchByKey(record, key, { keysChangedAt }) : 'unknown';
-  if (byKey !== 'unknown') return byKey === 'same';
+  const byKey = keys.map((key) => (hasSameKeys ? matchByKey(record, key, { keysChangedAt }) : 'unknown'));
+  if (!byKey.includes('unknown')) return byKey.includes('same');
   const logged = records.filter(hasCommitTime);
   if (hasCommitTime(record) && logged.some((one) => isSameCommit(one, record))) return true;
   // Every pipeline has settled the row, so the latest record is the row's.

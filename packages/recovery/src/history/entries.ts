@@ -6,7 +6,7 @@ import {
   type HistoryEntry,
   type OutboxEvent,
 } from '@strandline/core';
-import { checksumOf, type CompleteHistory } from '@strandline/delivery';
+import { checksumOf, erasedKeyOf, type CompleteHistory } from '@strandline/delivery';
 
 export { checksumOf };
 
@@ -17,6 +17,11 @@ export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false)
   const checksum = isUndeliverable(event) ? UNDELIVERABLE_CHECKSUM : checksumOf(event);
   const entry = { id, key, position, table, transaction, checksum, content };
   return filtered ? { ...entry, filtered } : entry;
+}
+
+/** For an erased event that the log has brought again. */
+export function erasedEntryOf(event: OutboxEvent, filtered: boolean): HistoryEntry {
+  return { ...entryOf(event, false, filtered), key: erasedKeyOf(event.key), content: null };
 }
 
 export function contentOf(event: EventContent): EventContent {

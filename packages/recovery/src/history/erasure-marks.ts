@@ -44,12 +44,26 @@ export async function erasedRecords<Trace extends EventTrace>(
   pipeline: string,
   records: readonly Trace[],
 ): Promise<ReadonlySet<Trace>> {
+  return new Set((await erasedDeliveries(store, pipeline, records)).keys());
+}
+
+/** For each record of an erased event, whether the pipeline is known to have delivered it before. */
+export async function erasedDeliveries<Trace extends EventTrace>(
+  store: Marks,
+  pipeline: string,
+  records: readonly Trace[],
+): Promise<ReadonlyMap<Trace, boolean>> {
   const marks = await marksById(
     store,
     pipeline,
     records.map(({ id }) => id),
   );
-  return new Set(records.filter((record) => marks.get(record.id)?.some((mark) => fitsRecord(mark, record))));
+  return new Map(
+    records.flatMap((record) => {
+      const own = marks.get(record.id)?.filter((mark) => fitsRecord(mark, record)) ?? [];
+      return own.length === 0 ? [] : [[record, own.some(({ wasDelivered }) => wasDelivered)]];
+    }),
+  );
 }
 
 export async function withoutErased<Trace extends EventTrace>(
@@ -85,9 +99,10 @@ export async function addMarks(
   const stored = await store.erased(name, [...byId(marks).keys()]);
   const textOf = ({ id, keyChecksum, checksum, from, to, hasRow }: ErasureMark): string =>
     JSON.stringify([id, keyChecksum, checksum, from, to, hasRow]);
-  await store.markErased?.(name, [
-    ...new Map([...stored, ...marks].map((mark) => [textOf(mark), mark])).values(),
-  ]);
+  const merged = new Map<string, ErasureMark>();
+  for (const mark of [...stored, ...marks])
+    merged.set(textOf(mark), { ...merged.get(textOf(mark)), ...mark });
+  await store.markErased?.(name, [...merged.values()]);
 }
 
 /** Clears `hasRow` for ids whose rows are deleted. A row that takes such an id later is a new event. */

@@ -228,8 +228,11 @@ export class Erasures {
       const servers = [set.server, ...(await HistoryNotes.read(lists, set.pipeline)).servers];
       const isRead = (server: SourceIdentity): boolean =>
         [this.#identity, ...notes.servers].some((own) => isSameLog(own, server, 'same'));
+      // Different key functions have the same description.
+      const hasSameKeys =
+        set.keys === keys && (set.pipeline === name || source.keyMapping?.isComputed !== true);
       const changes = {
-        keysChangedAt: set.keys === keys ? '' : ALWAYS,
+        keysChangedAt: hasSameKeys ? '' : ALWAYS,
         contentsChangedAt: set.contents === contents ? '' : ALWAYS,
       };
       if (servers.some(isRead)) shared.push({ name: nameOf(id), changes });

@@ -6,7 +6,7 @@ import {
   type Records,
   type SessionContext,
 } from '@strandline/delivery';
-import { entryOf } from './entries.js';
+import { entryOf, erasedEntryOf } from './entries.js';
 import { EntryQueue } from './entry-queue.js';
 import { IdReuse } from './id-reuse.js';
 import { LogWriter } from './log-writer.js';
@@ -71,7 +71,7 @@ export class HistoryRecorder implements Recorder {
   add(event: OutboxEvent, filtered: boolean, isErased = false): void {
     // This flattens the position's concatenated string. Before `push`, that saves V8 from walking its parts twice.
     const isOfLog = isLogPosition(event.position);
-    const entry = entryOf(event, this.#payloads && !isErased, filtered);
+    const entry = isErased ? erasedEntryOf(event, filtered) : entryOf(event, this.#payloads, filtered);
     this.#reuse?.add(entry, this.#queue.end);
     this.#queue.push(entry);
     const { tracked } = this.#context.executor.progress;

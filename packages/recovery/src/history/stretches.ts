@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistoryRead, Position } from '@strandline/core';
+import type { HistoryEntry, HistoryStore, HistoryRead, Position } from '@strandline/core';
 import { PipelineError, recordedPosition, storedAs, type PipelineConfig } from '@strandline/delivery';
 import type { Step } from './sequence.js';
 import { entriesBetween } from './spans.js';
@@ -66,4 +66,22 @@ export function notRecorded(position: Position): Error {
     `The history has no row at ${position}.`,
     'Replay from earliest, with --restart if it was interrupted.',
   );
+}
+
+/** The entries of the keys in all spans, also in obsolete ones, without content. */
+export async function* entriesOfKeys(
+  store: HistoryStore,
+  pipeline: string,
+  keys: readonly string[],
+): AsyncGenerator<readonly HistoryEntry[]> {
+  const [spans = [], most = 1_000] = [
+    keys.length === 0 ? [] : (await store.state(pipeline))?.spans,
+    store.maxReadKeys,
+  ];
+  for (let from = 0; from < keys.length; from += most) {
+    const wanted = new Set(keys.slice(from, from + most));
+    for (const { id: span } of spans)
+      for await (const page of store.read(pipeline, { span, keys: [...wanted], content: false }))
+        yield page.filter(({ key }) => wanted.has(key));
+  }
 }

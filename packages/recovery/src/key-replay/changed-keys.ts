@@ -1,5 +1,5 @@
 import type { LogReader, LogStart, Position } from '@strandline/core';
-import { isLogPosition, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
+import { isErasedKey, isLogPosition, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
 import { LATE_AFTER } from '../history/late-keys.js';
 import { Restorer } from '../history/restore.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
@@ -108,7 +108,7 @@ async function commitsAfter(timeline: Timeline, from: LogStart): Promise<Positio
 
 /** The keys of the backlog. If one of its events had no key, also the present keys of all rows that were recorded without one. */
 async function* withKeyless(timeline: Timeline, keys: readonly string[]): AsyncGenerator<readonly string[]> {
-  yield keys.filter((key) => key !== UNKNOWN_KEY);
+  yield withoutUnknown(keys.map((key) => ({ key })));
   if (!keys.includes(UNKNOWN_KEY)) return;
   const { position: after } = await timeline.oldest(0);
   for (const stretch of stretchesOf(timeline, { after, until: timeline.state.head }))
@@ -149,6 +149,7 @@ async function* inLog(
   opening.signal.throwIfAborted();
 }
 
+/** An entry with the digest of a key is that of an erased event, and the erasure has rebuilt the key. */
 function withoutUnknown(events: readonly { readonly key: string }[]): string[] {
-  return events.map(({ key }) => key).filter((key) => key !== UNKNOWN_KEY);
+  return events.map(({ key }) => key).filter((key) => key !== UNKNOWN_KEY && !isErasedKey(key));
 }

@@ -36,6 +36,8 @@ export async function keysHandledLate(
     }
   }
   if (expired.size === 0) return { keys, doubts };
+  // The erasure of an event has rebuilt its key, so its missing row leaves no doubt.
+  const erased = new Set((await history.store.erased(name, [...expired])).map(({ id }) => id));
   // A key can stay parked for longer than the history keeps its entry.
   const outbox = await source.outbox(opening);
   try {
@@ -43,7 +45,7 @@ export async function keysHandledLate(
     const rows: (string | undefined)[] = [];
     for await (const [page] of rowPages(outbox, references)) rows.push(...page.map((row) => row?.key));
     for (const key of rows) if (key !== undefined) keys.add(key);
-    if (rows.includes(undefined)) doubts.push(NO_KEY);
+    if (references.some(({ id }, index) => rows[index] === undefined && !erased.has(id))) doubts.push(NO_KEY);
   } finally {
     await outbox?.close();
   }

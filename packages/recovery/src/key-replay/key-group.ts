@@ -289,10 +289,12 @@ export class KeyGroup implements Unit {
   /**
    * Finishes the keys for which no handler was called. If the filter has dropped all events of a key, the start hook
    * still runs, because the key's projection must end up empty. So it does for a key that is known to have lost all its
-   * events, if the request allows that.
+   * events, if the request allows that, and for one whose events are erased.
    */
   async #finishRest(): Promise<void> {
-    const { request, plan, hold } = this.#options;
+    const { request, plan, hold, ranges } = this.#options;
+    const unseen = [...plan.pending].filter((key) => this.#wanted.has(key) && !this.#seen.has(key));
+    for (const key of await ranges.erasedAmong(unseen)) this.#seen.add(key);
     for (const key of plan.pending) {
       if (this.#stuck.has(key)) continue;
       const hasEvents = this.#seen.has(key) || (this.#wanted.has(key) && plan.incomplete.has(key));

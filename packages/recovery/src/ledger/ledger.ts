@@ -132,6 +132,12 @@ export class PagedList<Note, Item> {
     return number;
   }
 
+  /** Unlike `write`, it also stores a page without items. */
+  async replacePage(number: number, items: readonly Item[]): Promise<void> {
+    const texts = items.map((item) => this.#kind.item.encode(item));
+    await this.#store?.setPage(this.#pipeline, this.#name, number, texts);
+  }
+
   /** Deletes the note and the pages. */
   async remove(): Promise<void> {
     await this.#store?.remove(this.#pipeline, this.#name);
@@ -151,6 +157,23 @@ export class PagedList<Note, Item> {
     const texts = await this.#store?.page(this.#pipeline, this.#name, number);
     return texts?.map((text) => decoded(this.#kind.item, text, this.#name)) ?? null;
   }
+}
+
+/** By id, the first item of those of the records that have one. */
+export async function firstItems<Item>(
+  store: IdListStore,
+  pipeline: string,
+  { name, item }: Kind<unknown, Item>,
+  ids: readonly string[],
+): Promise<Map<string, Item>> {
+  const lists = ids.map((id) => name + id);
+  const pages = lists.length === 0 ? undefined : await store.firstPages?.(pipeline, lists);
+  const found = new Map<string, Item>();
+  for (const list of lists) {
+    const [text] = (pages ? pages.get(list) : await store.page(pipeline, list, 0)) ?? [];
+    if (text !== undefined) found.set(list.slice(name.length), decoded(item, text, list));
+  }
+  return found;
 }
 
 interface LinkedPage {

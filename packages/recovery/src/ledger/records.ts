@@ -408,3 +408,22 @@ const erasures = z.object({
 /** By a hash of all but `until`, a set of marks that `history/erasures.ts` describes. These are not among any pipeline's lists. `erase`, 0.7.0. */
 export const ERASURES = kind('erasures:', { note: json(erasures) });
 export type ErasuresNote = NoteOf<typeof ERASURES>;
+
+const erasedKey = z.object({
+  /**
+   * Every event that the key had up to this offset is given up, even one of which no trace was left. Null if the key
+   * has only shared some events with an erased key of another pipeline.
+   */
+  through: offset.nullable(),
+  /** A rebuild has cleared the key since its events were last erased. */
+  isRebuilt: z.boolean(),
+  /** What the next erasure of the key has to confirm: the ids of its events, and their `RowErasure.copies`. */
+  ids: texts,
+  copies: texts,
+  lacksRows: z.boolean(),
+  /** The other keys that pipelines gave these events, until they are rebuilt. The histories have only their digests. */
+  toRebuild: z.array(z.object({ pipeline: text, key: text })),
+});
+/** By a digest of the key, one page with one item. It has no note, so that it costs no reader of the notes. `erase`, 0.8.0. */
+export const ERASED_KEY = kind('erased key:', { item: json(erasedKey) });
+export type ErasedKey = Frozen<z.infer<typeof erasedKey>>;

@@ -251,6 +251,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/recovery/erase',
     tests: ['on postgres, an erasure leaves rebuilds'],
   },
+  'the erasure of a person': {
+    file: 'integration/recovery/erase-person',
+    tests: ['on postgres, erasing a person leaves neither payload nor key of a running pipeline'],
+  },
   // Paths on which a fault loses events, and which no other case of CI runs.
   'several tables on MySQL': {
     file: 'integration/delivery/several-tables',

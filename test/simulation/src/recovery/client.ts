@@ -27,6 +27,7 @@ const WRITES: ReadonlySet<string> = new Set([
     'setPage',
     'markErased',
     'removeContent',
+    'replaceKeys',
     'erase',
   ],
   'report',
@@ -78,7 +79,8 @@ export class Client {
       deadLetters: process.remote({ code: 'LETTERS_UNAVAILABLE', failing, served }, () => store),
       history,
       ...(world.hasHistory && name === PIPELINE && { onGap: setup.onGap }),
-      ...(setup.onReplayStart && { onReplayStart }),
+      // An erasure would end with a rebuild through the live handler, whose effects no hook here can clear.
+      ...(setup.onReplayStart && role !== 'erase' && { onReplayStart }),
       handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
       handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
       onFailure: setup.onFailure,

@@ -1,9 +1,9 @@
-import type { HistoryEntry, RowErasure } from '@strandline/core';
+import type { HistoryEntry, OutboxEvent, RowErasure } from '@strandline/core';
 import type { EraseReport } from '@strandline/pipeline';
 import { allowFor, exempt } from '../exemptions.js';
 import { Client } from './client.js';
 import type { Row } from './database.js';
-import { isDamaged, rowNumberOf } from './events.js';
+import { eventOf, isDamaged, rowNumberOf } from './events.js';
 import { nameOf, NEIGHBOUR, PIPELINE } from './oracle.js';
 import { COMMAND_TIMEOUT, type Process } from './process.js';
 import type { EraseCommand } from './scenario.js';
@@ -54,13 +54,27 @@ export class Erasures {
   }
 
   /** The source's part. The rows are objects, so one that takes an id later is never among them. */
-  rowsOf(ids: readonly string[], process: Process): RowErasure {
-    const { database, clock } = this.#world;
-    const rows = ids.flatMap((id) => database.contents.table.get(id) ?? []);
+  rowsOf(isWanted: (row: OutboxEvent) => boolean, process: Process): RowErasure {
+    const { database, clock, scenario, healedBelow, reformattedBelow } = this.#world;
+    const transaction = { id: '0', ordinal: 0, commitTime: new Date(clock.wall).toISOString() };
+    const rows = [...database.contents.table.values()].filter((row) =>
+      isWanted(
+        eventOf(
+          row,
+          scenario.setup,
+          row.n < healedBelow,
+          { id: row.id, position: '', transaction },
+          row.n < reformattedBelow,
+        ),
+      ),
+    );
     const among = (chosen: readonly string[]): Row[] => rows.filter(({ id }) => chosen.includes(id));
     return {
       committedBy: Math.floor(clock.wall),
       sharedId: null,
+      hasRowsWithoutId: false,
+      copies: new Map(),
+      removeCopies: () => Promise.resolve([]),
       remove: (chosen) =>
         process.call({ code: 'SIMULATED_SOURCE', failing: () => 0 }, () => {
           if (this.#command?.deletion === 'granted') this.#delete(among(chosen));
@@ -156,7 +170,24 @@ export class Erasures {
     if (left !== undefined && faults.rewinds === rewinds)
       oracle.broken('an erasure leaves out a row of its key', nameOf(left));
     this.checkStores();
+    const isComplete = outcome.value.keys.length > 0 && outcome.value.remains.length === 0;
+    if (isComplete && faults.rewinds === rewinds) this.#checkKeyIsGone(key, known);
     return outcome;
+  }
+
+  /** @param known the number of rows when the command began. A later one may have been recorded since its last look. */
+  #checkKeyIsGone(key: string, known: number): void {
+    const { store, rows, oracle } = this.#world;
+    if (rows.slice(known).some((row) => row.key === key)) return;
+    for (const pipeline of [PIPELINE, NEIGHBOUR]) {
+      const records = [
+        ...store.history.all(pipeline),
+        ...store.letters.all(pipeline).map(({ event }) => event),
+      ];
+      const found = records.find((record) => record.key === key);
+      if (found !== undefined)
+        oracle.broken('a complete erasure leaves its key', `${pipeline} has it with the id ${found.id}`);
+    }
   }
 
   #delete(rows: readonly Row[]): void {

@@ -7,6 +7,7 @@
  * - A complete replay has every event that the live handler took, in order, and no commit that a failover discarded.
  * - Pruning deletes no row that either pipeline has not read.
  * - An erasure deletes only the rows that it has listed. Their events are never delivered or stored again, and do not count as lost.
+ *   If it reports that nothing remains, no history or dead letter has its key.
  * - A crash, a prepared failover or a lost offset needs no operator, and `verify` stays `complete`. Nor does a lost log with `onGap:
  *   'repair'`, if the rows are kept. A whole history can be replayed.
  *

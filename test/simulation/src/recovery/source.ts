@@ -114,7 +114,7 @@ export class RecoverySource implements Source {
   pruner(): Promise<OutboxPruner> {
     return this.#connect({
       ...outboxPruner(this.#world),
-      erasure: (ids) => Promise.resolve(this.#world.erasures.rowsOf(ids, this.#process)),
+      erasure: (isWanted) => Promise.resolve(this.#world.erasures.rowsOf(isWanted, this.#process)),
     });
   }
 

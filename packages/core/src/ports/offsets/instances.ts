@@ -36,4 +36,6 @@ export interface RenewingInstanceStore extends InstanceStore {
    * another `ttl` milliseconds instead.
    */
   renew?(pipeline: string, report: InstanceReport, ttl: number): Promise<'kept' | 'written'>;
+  /** Deletes the expired reports, which killed processes leave behind. They can have keys, so `erase` calls it. */
+  sweep?(pipeline: string): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import type { OutboxEvent } from '../../events/event.js';
 import type { RemedyCommand } from '../../remedy/remedy.js';
 import type { LogReaderRequest } from './log-reader.js';
 import type { RegisteredPipeline } from '../offsets/offset.js';
@@ -88,16 +89,35 @@ export interface RemainingRows {
 /** The result of a deletion. A number counts the deleted rows, and means that none remains. */
 export type Removal = number | 'locked' | RemainingRows;
 
+/** A place outside the outbox's rows that has, or may have, the payloads of erased events. */
+export interface RemainingCopy {
+  /** Neither text may quote a row. */
+  readonly problem: string;
+  readonly remedy: string;
+  /** SQL with which a privileged user deletes it, after the rows. */
+  readonly statements: readonly string[];
+}
+
 /** Some rows as they were at one moment. A row that has changed since, or has taken the id of one, is never deleted. */
 export interface RowErasure {
   /** Unix milliseconds. Every row that was visible has a commit time up to this one, and no later commit has. */
   readonly committedBy: number;
   /** One of the ids that several rows have; null if there is none. */
   readonly sharedId: string | null;
+  /** Such a row cannot be listed. */
+  readonly hasRowsWithoutId: boolean;
+  /** By id, references to the content that a row keeps elsewhere, such as large objects. The caller stores them before `remove`. */
+  readonly copies: ReadonlyMap<string, readonly string[]>;
   /** Deletes the rows with these ids. It leaves those that the user may not delete. */
   remove(ids: readonly string[]): Promise<void>;
   /** The same as statements that any session can run, at any later time. */
   statements(ids: readonly string[]): readonly string[];
+  /**
+   * Deletes these `copies`, also of an earlier erasure, as far as the user may, and names every place that may still have a payload.
+   *
+   * @param lacksRows some erased events had lost their rows before, so their `copies` are unknown
+   */
+  removeCopies(copies: readonly string[], lacksRows: boolean): Promise<readonly RemainingCopy[]>;
 }
 
 /**
@@ -142,8 +162,11 @@ export interface OutboxPruner extends AsyncDisposable {
   ): Promise<readonly HeldBack[]>;
   /** Deletes rows in one short transaction. Returns `locked` if one of them is locked. */
   remove(keys: readonly RowKey[]): Promise<Removal>;
-  /** Finds the rows with these event ids, for `erase`. It needs neither lock nor privilege, so a session with `dryRun` has it too. */
-  erasure?(ids: readonly string[]): Promise<RowErasure>;
+  /**
+   * Reads each table once, and chooses rows for `erase`. Their positions and transactions are placeholders. It needs neither lock nor
+   * privilege, so a session with `dryRun` has it too.
+   */
+  erasure?(isWanted: (row: OutboxEvent) => boolean): Promise<RowErasure>;
   /** Lists the partitions whose rows are all old enough, oldest first. */
   partitions(): Promise<readonly OldPartition[]>;
   /**

@@ -385,5 +385,11 @@ export interface DeadLetterStoreClient {
    * under a key that is `released`, because the owner may have read it. `erase` needs this method.
    */
   erase?(pipeline: string, ids: readonly string[]): Promise<'erased' | 'released'>;
+  /**
+   * A key stays stored after its last dead letter, until the owner unparks it. Returns those of these keys that are, for `erase`.
+   *
+   * @param remove first deletes them. The pipeline must have no owner, which would then keep the key parked.
+   */
+  emptyKeys?(pipeline: string, keys: readonly string[], remove: boolean): Promise<readonly string[]>;
   close(): Promise<void>;
 }

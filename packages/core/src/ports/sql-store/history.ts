@@ -140,6 +140,8 @@ export interface ErasureMark {
   readonly to: number;
   /** Its row may still be in the outbox. */
   readonly hasRow: boolean;
+  /** The pipeline is known to have delivered it. No mark of 0.7.0 says so. */
+  readonly wasDelivered?: true;
 }
 
 /** Names one entry. */
@@ -204,8 +206,17 @@ export interface HistoryStore {
   state(pipeline: string): Promise<HistoryState | null>;
   /** Entries of a span in commit order, in pages of bounded size. */
   read(pipeline: string, read: HistoryRead): AsyncIterable<readonly HistoryEntry[]>;
-  /** The entries of a key in all spans, most recently recorded first, without content. */
-  newest(pipeline: string, key: string, limit: number): Promise<readonly HistoryEntry[]>;
+  /**
+   * The entries of a key in all spans, most recently recorded first, without content.
+   *
+   * @param replacement also those of the entries to which `replaceKeys` has given this key. Only a store with that method needs it.
+   */
+  newest(
+    pipeline: string,
+    key: string,
+    limit: number,
+    replacement?: string,
+  ): Promise<readonly HistoryEntry[]>;
   /** Looks ids up by an index. Ids that were never recorded are absent from the result. */
   lookUp(
     pipeline: string,
@@ -256,6 +267,11 @@ export interface HistoryStore {
   erased?(name: string, ids: readonly string[]): Promise<readonly ErasureMark[]>;
   /** Deletes the content of these entries, from any process. */
   removeContent?(pipeline: string, entries: readonly EntryPlace[]): Promise<void>;
+  /**
+   * Gives these entries other keys, from any process. A new key has the `keyChecksumOf` of the old one. Without this method, `erase`
+   * reports that the history still has the keys.
+   */
+  replaceKeys?(pipeline: string, entries: readonly (EntryPlace & { readonly key: string })[]): Promise<void>;
   /** Stores a checksum for each row that an operator has accepted as reformatted, from any process. It lasts as long as the id is known. */
   accept?(pipeline: string, rows: readonly IdChecksum[]): Promise<void>;
   /** The checksum that was last accepted for each of the ids that has one. */

@@ -13,6 +13,8 @@ export interface IdListStore {
   setPage(pipeline: string, list: string, page: number, ids: readonly string[]): Promise<void>;
   /** Null if there is no such page. */
   page(pipeline: string, list: string, page: number): Promise<readonly string[] | null>;
+  /** By list name, page 0 of those of the lists that have one. Without this method, `page` is called for each. */
+  firstPages?(pipeline: string, lists: readonly string[]): Promise<ReadonlyMap<string, readonly string[]>>;
   /** Deletes the note and all pages. */
   remove(pipeline: string, list: string): Promise<void>;
 }

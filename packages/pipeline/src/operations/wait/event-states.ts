@@ -25,7 +25,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import {
-  erasedRecords,
+  erasedDeliveries,
   expiredRecordOf,
   isCut,
   isVoid,
@@ -98,12 +98,12 @@ export class EventStates {
         entries.push({ id, key, position, transaction, checksum });
     }
 
-    for (const event of await this.#erasedAmong(
+    for (const [event, state] of await this.#erasedAmong(
       name,
       events.filter((one) => !states.has(one)),
       known,
     ))
-      states.set(event, 'skipped');
+      states.set(event, state);
 
     const outcomes = new Map<string, DeadLetterOutcome['outcome']>();
     for (const found of await this.#deadLetters.outcomes(name, withUnknownKey(events)))
@@ -115,7 +115,11 @@ export class EventStates {
         outcomes.set(nameOf(found), found.outcome);
     // Unknown counts as skipped, here and in `#isSkipped`, because `delivered` is a promise.
     const marked = await discardedAmong(this.#store, name, withUnknownKey(entries));
-    for (const event of [...marked.keys(), ...(await erasedRecords(this.#store, name, entries))])
+    const erased = [...(await erasedDeliveries(this.#store, name, entries))];
+    for (const event of [
+      ...marked.keys(),
+      ...erased.flatMap(([one, wasDelivered]) => (wasDelivered ? [] : one)),
+    ])
       if (!outcomes.has(nameOf(event))) outcomes.set(nameOf(event), 'skipped');
     for (const event of events) {
       const outcome = outcomes.get(nameOf(event)) ?? outcomes.get(nameOf({ ...event, key: UNKNOWN_KEY }));
@@ -130,7 +134,7 @@ export class EventStates {
     name: string,
     events: readonly Event[],
     known: ReadonlyMap<string, RecordedId>,
-  ): Promise<readonly Event[]> {
+  ): Promise<readonly (readonly [Event, FinalState])[]> {
     const unlisted = events.filter(
       ({ id }) => known.get(id)?.pending !== true && (known.get(id)?.spans.length ?? 0) === 0,
     );
@@ -141,15 +145,22 @@ export class EventStates {
             name,
             unlisted.map(({ id }) => id),
           );
-    const marked = unlisted.filter(({ id, key }) =>
-      marks.some((mark) => mark.id === id && (mark.keyChecksum ?? keyChecksumOf(key)) === keyChecksumOf(key)),
-    );
+    const marksOf = ({ id, key }: Event): typeof marks =>
+      marks.filter(
+        (mark) => mark.id === id && (mark.keyChecksum ?? keyChecksumOf(key)) === keyChecksumOf(key),
+      );
+    const marked = unlisted.filter((event) => marksOf(event).length > 0);
     if (marked.length === 0) return [];
     const { name: pipeline, source, signal, log } = this.#context;
     const outbox = await source.outbox({ pipeline, signal, log });
     try {
       const existing = new Set(await outbox?.existing(marked.map(({ id }) => id)));
-      return marked.filter(({ id }) => !existing.has(id));
+      return marked
+        .filter(({ id }) => !existing.has(id))
+        .map((event) => [
+          event,
+          marksOf(event).some(({ wasDelivered }) => wasDelivered) ? 'delivered' : 'skipped',
+        ]);
     } finally {
       await outbox?.close();
     }

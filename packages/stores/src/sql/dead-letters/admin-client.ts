@@ -9,7 +9,9 @@ import { updateMatching } from './update-matching.js';
 import type { SqlSession } from '../database/dialect.js';
 import { eraseById, presentStateOf, resolveById } from './by-id.js';
 import { conditionsOf } from './filter.js';
-import { AT_ONCE, countDown, releaseKey } from './key-row.js';
+import { chunksOf } from '../database/chunks.js';
+import { unpark } from './release.js';
+import { AT_ONCE, countDown, KeyRows, releaseKey } from './key-row.js';
 import { fromRow, SELECTED } from './letter-rows.js';
 import { SqlLetterOverview } from './overview.js';
 import { lockOwner, saveCounts, type Owner } from './owner-row.js';
@@ -155,6 +157,14 @@ export class SqlDeadLetterAdmin implements DeadLetterStoreClient {
     return this.#change<'erased' | 'released'>(pipeline, 'erased', (session, owner) =>
       eraseById(session, this.#tables, owner, valid),
     );
+  }
+
+  emptyKeys(pipeline: string, keys: readonly string[], remove: boolean): Promise<readonly string[]> {
+    return this.#change<readonly string[]>(pipeline, [], async (session, owner) => {
+      for (const some of remove ? chunksOf(keys) : []) await unpark(session, this.#tables, owner, some);
+      const rows = await KeyRows.read(session, this.#tables, owner, keys);
+      return keys.filter((key) => rows.get(key)?.waiting === 0);
+    });
   }
 
   close(): Promise<void> {

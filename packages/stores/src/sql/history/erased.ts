@@ -1,10 +1,11 @@
-import type { EntryPlace, ErasureMark } from '@strandline/core';
+import type { EntryPlace, ErasureMark, HistoryEntry } from '@strandline/core';
 import type { SqlSession } from '../database/dialect.js';
 import { tableName, type Namespace } from '../database/table-group.js';
 import type { StoredEntry } from './chunk.js';
 import { IdMarks, idsOf, type MarkScope } from './id-marks.js';
 import { locate, rowsAt } from './read.js';
-import { IDS } from './schema.js';
+import { oldHashOf } from './old-rows.js';
+import { IDS, ORDINALS } from './schema.js';
 import type { Scope } from './scope.js';
 
 /*
@@ -12,7 +13,7 @@ import type { Scope } from './scope.js';
  * are stored under the pipeline 0, which no owner has, with their name before the id.
  */
 
-const FLAG = { hasRow: 1, hasKey: 2, hasChecksum: 4 } as const;
+const FLAG = { hasRow: 1, hasKey: 2, hasChecksum: 4, wasDelivered: 8 } as const;
 const NUMBERS = 7;
 const WORD = 2 ** 32;
 
@@ -70,6 +71,26 @@ export async function removeContent(scope: Scope, entries: readonly EntryPlace[]
     }
 }
 
+/** The index needs no change: a posting's hash follows from `keyChecksumOf`, which the new key shares with the old one. */
+export async function replaceKeys(
+  scope: Scope,
+  entries: readonly (EntryPlace & { readonly key: string })[],
+): Promise<void> {
+  const keys = new Map(entries.map((entry) => [nameOf(entry), entry.key]));
+  for await (const rows of rowsAt(scope, await locate(scope, 'id', idsOf(entries)), false))
+    for (const row of rows) {
+      const { id: segment, span } = row.segment;
+      const keyOf = (entry: HistoryEntry): string => keys.get(nameOf({ ...entry, span })) ?? entry.key;
+      const changed = row.entries().find((entry) => keyOf(entry) !== entry.key);
+      if (changed === undefined) continue;
+      const oldHash = row.ordinal < ORDINALS.chunks ? [oldHashOf(scope, keyOf(changed))] : [];
+      await scope.session.run(
+        `update ${scope.entries} set data = ?${oldHash.length > 0 ? ', key_hash = ?' : ''} where segment = ? and ordinal = ?`,
+        [row.dataWith(keyOf), ...oldHash, segment, row.ordinal],
+      );
+    }
+}
+
 function nameOf({ span, position, id }: EntryPlace): string {
   return JSON.stringify([span, position, id]);
 }
@@ -78,9 +99,10 @@ function prefixOf(name: string): string {
   return isShared(name) ? `${name}\n` : '';
 }
 
-function numbersOf({ keyChecksum, checksum, from, to, hasRow }: ErasureMark): number[] {
+function numbersOf({ keyChecksum, checksum, from, to, hasRow, wasDelivered }: ErasureMark): number[] {
   const flags =
     (hasRow ? FLAG.hasRow : 0) +
+    (wasDelivered === true ? FLAG.wasDelivered : 0) +
     (keyChecksum === null ? 0 : FLAG.hasKey) +
     (checksum === null ? 0 : FLAG.hasChecksum);
   const times = [from, to].flatMap((time) => [Math.floor(time / WORD), time % WORD]);
@@ -99,5 +121,6 @@ function decodeErasureMark(
     from: timeAt(0),
     to: timeAt(2),
     hasRow: (flags & FLAG.hasRow) !== 0,
+    ...((flags & FLAG.wasDelivered) !== 0 && { wasDelivered: true }),
   };
 }

@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import type { HistoryEntry } from '@strandline/core';
 import { chunksOf, LIST } from '../database/chunks.js';
 import { integerOf } from '../database/row.js';
-import { ByteReader } from './bytes.js';
+import { ByteReader, ByteWriter } from './bytes.js';
 import type { Base, StoredEntry } from './chunk.js';
 import { timeOf } from './commit-time.js';
 import type { Field, Places } from './places.js';
@@ -39,6 +39,22 @@ export function readOldRow(data: Buffer, hasContent: boolean, base: Base): Store
   return { id, key, checksum, hasContent, entry };
 }
 
+/** The column `data` with another key. */
+export function oldRowWith(data: Buffer, key: string): Buffer {
+  const [input, out] = [new ByteReader(data), new ByteWriter()];
+  out.identifier(input.text());
+  input.text();
+  out.identifier(key);
+  const rest: number[] = [];
+  while (!input.isDone) rest.push(input.byte());
+  return Buffer.concat([out.bytes, Buffer.from(rest)]);
+}
+
+/** The value of `key_hash` or `id_hash`. */
+export function oldHashOf({ pipeline }: Scope, text: string): number {
+  return crc32(text, pipeline) | 0;
+}
+
 /** Adds the rows after a segment whose indexed hash is that of one of the texts. */
 export async function locateOldRows(
   scope: Scope,
@@ -48,7 +64,7 @@ export async function locateOldRows(
   places: Places,
 ): Promise<void> {
   for (const some of chunksOf(texts, LIST)) {
-    const hashes = some.map((text) => crc32(text, scope.pipeline) | 0);
+    const hashes = some.map((text) => oldHashOf(scope, text));
     const from = `${scope.fromHashes(field, hashes)} and segment > ?
       and ordinal + 0 between 0 and ${String(ORDINALS.chunks - 1)}`;
     const { rows } = await scope.session.run(`select segment, ordinal ${from} limit ?`, [after, LISTED]);

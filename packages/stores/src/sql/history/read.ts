@@ -40,10 +40,14 @@ export async function* readSpan(scope: Scope, read: HistoryRead): AsyncGenerator
   }
 }
 
-export async function newestOfKey(scope: Scope, key: string, limit: number): Promise<HistoryEntry[]> {
-  const wanted = new Set([key]);
+export async function newestOfKeys(
+  scope: Scope,
+  keys: readonly string[],
+  limit: number,
+): Promise<HistoryEntry[]> {
+  const wanted = new Set(keys);
   const found: HistoryEntry[] = [];
-  for await (const rows of rowsAt(scope, (await locate(scope, 'key', [key])).reverse(), false)) {
+  for await (const rows of rowsAt(scope, (await locate(scope, 'key', keys)).reverse(), false)) {
     for (const row of rows.reverse()) {
       found.push(...row.entries(wanted).reverse());
       if (found.length >= limit) return found.slice(0, limit);

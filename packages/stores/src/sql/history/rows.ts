@@ -8,9 +8,9 @@ import {
 } from '@strandline/core';
 import type { Row } from '../database/dialect.js';
 import { integerOf } from '../database/row.js';
-import { ChunkReader, type StoredEntry } from './chunk.js';
+import { ChunkReader, ChunkWriter, type StoredEntry } from './chunk.js';
 import { OLD_TIME, withDelay } from './commit-delay.js';
-import { readOldRow } from './old-rows.js';
+import { oldRowWith, readOldRow } from './old-rows.js';
 import type { Ordinals } from './places.js';
 import { ORDINALS } from './schema.js';
 import type { Scope } from './scope.js';
@@ -72,6 +72,18 @@ export class EntryRow {
     return this.ordinal < ORDINALS.chunks
       ? Buffer.from(lines.join())
       : deflateRawSync(lines.join('\n'), { level: 1 });
+  }
+
+  /** The column `data` with other keys. */
+  dataWith(keyOf: (entry: HistoryEntry) => string): Buffer {
+    const [old] = this.ordinal < ORDINALS.chunks ? this.entries() : [];
+    if (old !== undefined) return oldRowWith(this.#row['data'] as Buffer, keyOf(old));
+    const writer = new ChunkWriter(this.segment.base);
+    this.forEach((stored) => {
+      const entry = stored.entry(null);
+      writer.add({ ...entry, key: keyOf(entry) }, stored.hasContent);
+    });
+    return writer.out.bytes;
   }
 
   #contents(): readonly string[] {

@@ -24,11 +24,11 @@ import { hashOf, toStored } from '../database/text.js';
 import { append } from './append.js';
 import { convertSegment } from './convert.js';
 import { discardedAmong, markDiscarded, unmark } from './discarded.js';
-import { erasedAmong, isShared, markErased, removeContent, sharedScope } from './erased.js';
+import { erasedAmong, isShared, markErased, removeContent, replaceKeys, sharedScope } from './erased.js';
 import { expire, expiredSegment } from './expiry.js';
 import { holdersOf, saveHold } from './holds.js';
 import { IdMarks, idsOf } from './id-marks.js';
-import { lookUp, newestOfKey, readSpan } from './read.js';
+import { lookUp, newestOfKeys, readSpan } from './read.js';
 import { RememberedIds } from './remembered-ids.js';
 import { rowsOf, type EntryRow } from './rows.js';
 import { OWNERS, VERSIONS } from './schema.js';
@@ -110,9 +110,14 @@ export class SqlHistory implements HistoryStore {
     if (scope !== null) yield* readSpan(scope, read);
   }
 
-  async newest(pipeline: string, key: string, limit: number): Promise<readonly HistoryEntry[]> {
+  async newest(
+    pipeline: string,
+    key: string,
+    limit: number,
+    replacement = key,
+  ): Promise<readonly HistoryEntry[]> {
     const scope = await this.#scope(pipeline);
-    return scope === null ? [] : newestOfKey(scope, key, limit);
+    return scope === null ? [] : newestOfKeys(scope, [key, replacement], limit);
   }
 
   async lookUp(
@@ -237,13 +242,12 @@ export class SqlHistory implements HistoryStore {
     return scope === null ? [] : erasedAmong(scope, name, ids);
   }
 
-  async removeContent(pipeline: string, entries: readonly EntryPlace[]): Promise<void> {
-    // The owner's commits wait for the lock.
-    for (const some of chunksOf(entries))
-      await this.#reader.run(async (session) => {
-        const scope = await Scope.of(session, this.#reader.namespace, pipeline, true);
-        if (scope !== null) await removeContent(scope, some);
-      });
+  removeContent(pipeline: string, entries: readonly EntryPlace[]): Promise<void> {
+    return this.#rewrite(pipeline, entries, removeContent);
+  }
+
+  replaceKeys(pipeline: string, entries: readonly (EntryPlace & { readonly key: string })[]): Promise<void> {
+    return this.#rewrite(pipeline, entries, replaceKeys);
   }
 
   async accept(pipeline: string, rows: readonly IdChecksum[]): Promise<void> {
@@ -262,6 +266,19 @@ export class SqlHistory implements HistoryStore {
     const scope = await this.#scope(pipeline);
     const marks = scope === null ? [] : await new IdMarks(scope, 'accepted').among(ids);
     return new Map(marks.map(({ id, checksum }) => [id, checksum]));
+  }
+
+  /** A few entries at a time, because the owner's commits wait for the lock. */
+  async #rewrite<Entry>(
+    pipeline: string,
+    entries: readonly Entry[],
+    work: (scope: Scope, some: readonly Entry[]) => Promise<void>,
+  ): Promise<void> {
+    for (const some of chunksOf(entries))
+      await this.#reader.run(async (session) => {
+        const scope = await Scope.of(session, this.#reader.namespace, pipeline, true);
+        if (scope !== null) await work(scope, some);
+      });
   }
 
   #change(fence: HistoryFence, work: (scope: Scope) => Promise<void>): Promise<'stored' | 'fenced'> {

@@ -1,6 +1,9 @@
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';
 import type { IdListStore, NotesOnce } from '@strandline/core';
+import { chunksOf } from '../database/chunks.js';
+import type { Row } from '../database/dialect.js';
+import { marks } from '../database/insert.js';
 import type { FeatureGroup, GroupAccess } from '../database/group-access.js';
 import { createTables, tableName, type Namespace } from '../database/table-group.js';
 import { hashOf } from '../database/text.js';
@@ -72,8 +75,20 @@ export class SqlIdLists implements IdListStore, NotesOnce {
       `select data from ${this.#table} where pipeline_hash = ? and page = ? and list_name = ?`,
       [hashOf(pipeline), page, list],
     );
-    if (row === undefined) return null;
-    return JSON.parse(String(await promisify(inflateRaw)(row['data'] as Buffer))) as string[];
+    return row === undefined ? null : itemsOf(row);
+  }
+
+  async firstPages(
+    pipeline: string,
+    lists: readonly string[],
+  ): Promise<ReadonlyMap<string, readonly string[]>> {
+    const found = new Map<string, readonly string[]>();
+    for (const some of chunksOf(lists)) {
+      const sql = `select list_name, data from ${this.#table} where pipeline_hash = ? and page = 0 and list_name in (${marks(some.length)})`;
+      for (const row of await this.#access.rows(sql, [hashOf(pipeline), ...some]))
+        found.set(String(row['list_name']), await itemsOf(row));
+    }
+    return found;
   }
 
   async remove(pipeline: string, list: string): Promise<void> {
@@ -89,4 +104,8 @@ export class SqlIdLists implements IdListStore, NotesOnce {
     const sql = `insert into ${this.#table} (pipeline_hash, page, list_name, data) values (?, ?, ?, ?) ${onConflict}`;
     await this.#access.run((session) => session.run(sql, [hashOf(pipeline), page, list, data]));
   }
+}
+
+async function itemsOf(row: Row): Promise<readonly string[]> {
+  return JSON.parse(String(await promisify(inflateRaw)(row['data'] as Buffer))) as string[];
 }

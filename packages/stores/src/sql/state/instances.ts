@@ -56,6 +56,10 @@ export class SqlInstances implements RenewingInstanceStore {
     );
     if (this.#swept.has(pipeline)) return;
     this.#swept.add(pipeline);
+    await this.sweep(pipeline);
+  }
+
+  async sweep(pipeline: string): Promise<void> {
     await this.#write(`delete from ${this.#table} where pipeline_hash = ? and expires_at <= ${this.#now}`, [
       hashOf(pipeline),
     ]);

@@ -1,0 +1,85 @@
+import type { Pipeline } from '@strandline/pipeline';
+import { Option, type Command } from 'commander';
+import { confirm } from '../../command-kit/confirm.js';
+import { collect, namedKeys, type KeyFlags } from '../../command-kit/keys.js';
+import { withJson, withPipeline, withYes, type PipelineFlags } from '../../command-kit/options.js';
+import type { CommandContext, CommandRunner } from '../../command-kit/runner.js';
+import { CliError } from '../../errors.js';
+import { written } from '../../output/streams.js';
+import { json } from '../../output/text.js';
+import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
+import { planText, question, resultText, withInvocation } from './text.js';
+
+interface EraseCommandOptions extends PipelineFlags, KeyFlags {
+  readonly yes?: true;
+  readonly dryRun?: true;
+}
+
+const HELP = `
+Lists the events that the keys have now, and shows that plan with the pipelines that have delivered them. It records the
+events as given up in every pipeline of the outbox, and deletes their outbox rows, dead letters, stored payloads and keys.
+If the user may not delete rows, it prints the statements. It ends by rebuilding the events' keys in each pipeline of the
+config that has onReplayStart. Later events are delivered. It reads each table once, and is safe to run again.
+
+Copies remain at your other destinations, and in the database's log and backups.
+
+Exit codes:
+  0    no payload or key remains
+  1    refused or failed, or no key has an event
+  2    invalid arguments or config
+  5    something remains or is not rebuilt, or one of the keys has no event; the output names it
+`;
+
+export function addErase(program: Command, runner: CommandRunner): void {
+  withYes(withJson(withPipeline(program.command('erase'))))
+    .description('delete the events of some keys for good, and record that this is no loss')
+    .option(
+      '-k, --key <key>',
+      'a key, exactly as the events of this pipeline have it; repeat it for several',
+      collect,
+    )
+    .addOption(new Option('--keys-file <file>', 'the keys in this file, one on each line').conflicts('key'))
+    .option('--dry-run', 'show the plan, and change nothing')
+    .addHelpText('after', HELP)
+    .action((options: EraseCommandOptions, command: Command) => {
+      if ((options.key ?? options.keysFile) === undefined)
+        command.error("error: required option '--key <key>' or '--keys-file <file>' not specified");
+      return runner.run(
+        options,
+        { confirms: options.dryRun === true ? undefined : 'Erasing a key' },
+        (context, [pipeline]) => erase(pipeline, options, context),
+      );
+    });
+}
+
+async function erase(
+  pipeline: Pipeline,
+  options: EraseCommandOptions,
+  { streams, configured }: CommandContext<unknown>,
+): Promise<ExitCode> {
+  const dryRun = options.dryRun === true;
+  const keys = (await namedKeys(pipeline, options)) ?? [];
+  if (keys.length === 0)
+    throw new CliError('CLI_FILE', 'The list of keys is empty.', 'Check the command that wrote the file.');
+  // Without a question, the plan is part of the result. JSON has it anyway.
+  const planStream = options.yes === true && options.json !== true ? streams.stdout : streams.stderr;
+  const report = withInvocation(
+    await pipeline.erase({
+      keys,
+      dryRun,
+      pipelines: configured,
+      review: async (plan) => {
+        if (options.yes !== true || options.json !== true) await written(planStream, planText(plan));
+        await confirm(question(plan), options.yes, streams);
+      },
+    }),
+  );
+  await written(
+    streams.stdout,
+    options.json === true
+      ? json({ pipeline: pipeline.name, dryRun, ...report })
+      : resultText(report, pipeline.name, dryRun),
+  );
+  if (report.keys.length === 0) return exitCodes.fault;
+  return report.remains.length + report.unknownKeys.length > 0 ? exitCodes.unknown : exitCodes.stopped;
+}
