@@ -13,9 +13,11 @@ import { apartFrom, type ReplayHost } from './replay/holds/hold-store.js';
 import { noteOf, type HoldNote } from './replay/request/hold-note.js';
 import { LiveHold } from './replay/holds/live-hold.js';
 import { InboxReplay } from './replay/inbox/inbox-replay.js';
+import { HandledKeys } from './replay/work/handled-keys.js';
 import type { OpenWork } from './replay/work/open-work.js';
 import {
   asRebuild,
+  isPartial,
   parseRebuildOptions,
   parseReplayOptions,
   takesHolds,
@@ -32,7 +34,7 @@ import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
 import { notesOf } from './replay/work/start-hook.js';
 import { Tally } from './replay/report/tally.js';
-import { holdsOf, unfinishedRange } from './replay/reading/unfinished.js';
+import { holdsOf, unfinishedError, unfinishedRange } from './replay/reading/unfinished.js';
 import type { OpenedUnits, UnitsRequest } from './replay/unit-loop.js';
 
 /** The least time, in milliseconds, that a replay waits for live handlers to end. */
@@ -162,8 +164,11 @@ export class Replays {
   /** Opens the range as a dry run does. It reads the events only for several keys, and for an inbox. */
   async preview(options: ReplayOptions): Promise<ReplayPreview> {
     if (this.#mustLoad()) await this.#load();
-    const request = { ...parseReplayOptions(options, this.#config), dryRun: true, allowIncomplete: true };
+    const asked = parseReplayOptions(options, this.#config);
+    const request = { ...asked, dryRun: true, allowIncomplete: true };
     if (this.#isClosing()) throw this.#closed();
+    // With the caller's own options, so that the refusal does not advise `--allow-incomplete`.
+    if (!isPartial(asked)) refuseRepeats(asked, this.#config, false);
     const log = this.#log.child({ replay: request.name });
     const inbox = await this.#inboxOf(request, log);
     if (request.keys !== undefined || inbox !== null) {
@@ -221,6 +226,7 @@ export class Replays {
       log,
       tally: new Tally(),
       terms,
+      handledKeys: HandledKeys.of(this.#config, request),
       inbox,
       signal: this.#closing.signal,
       holdOf: this.#holdsFor(request, isRecovery, log),
@@ -252,8 +258,9 @@ export class Replays {
     const [hold] = await holdsOf(this.#config, request.name);
     const note = hold === undefined ? null : noteOf(hold.entry);
     if (request.mode === 'replay') return asFormerRun(request, this.#config, note);
+    if (note === null || note.strict) return request;
     // The same options could also begin a run that was no rebuild.
-    return note === null || note.strict ? request : { ...request, restart: true };
+    throw await unfinishedError(this.#config, request, await this.#config.offsets.load(request.name));
   }
 
   #configFor({ isLive }: ReplayRequest, log: Logger, ended: AbortSignal): PipelineConfig {

@@ -1,4 +1,4 @@
-import { testBrowser, waitUntil, type TestBrowser } from '@strandline/test-kit';
+import { ADMIN_TOKEN, testBrowser, waitUntil, type TestBrowser } from '@strandline/test-kit';
 import type { Page } from 'playwright-core';
 import { PermanentError, type Pipeline } from 'strandline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -99,6 +99,11 @@ test.each(['postgres', 'mysql'] as const)(
     await button(dialog(page), 'Rebuild').click();
     await page.getByText('Nothing is paused or held.').waitFor(SOON);
     expect(Object.fromEntries(counts.rows)).toEqual({ 502: 3, 503: 1 });
+    // A plan's token has its keys.
+    const audit = await (
+      await fetch(`${url}/api/v1/audit`, { headers: { authorization: `Bearer ${ADMIN_TOKEN}` } })
+    ).text();
+    expect([audit.includes('"planned":true'), audit.includes('token')]).toEqual([true, false]);
   },
 );
 

@@ -231,6 +231,41 @@ test('a failed key that was released alone is rebuilt after the others', async (
   expect(await problems(app)).toEqual([]);
 });
 
+test('a half-rebuilt key stays held when its rebuild is repeated without --allow-incomplete', async () => {
+  await using app = await project('postgres');
+  await app.stop();
+  await app.sql('delete from outbox where id = 3');
+  await failRebuild(app, '--key a --allow-incomplete');
+  expect((await app.command('rebuild --key a --yes')).stderr).toContain('stays held');
+  expect(await problems(app)).toContain('REPLAY_HOLD');
+});
+
+test('another handler cannot take the name of an unfinished rebuild', async () => {
+  await using app = await project('postgres');
+  await failRebuild(app);
+  const refused = await app.command('rebuild --handler copy --key b --restart --yes');
+  expect([refused.stderr, app.handled()]).toEqual([expect.stringContaining('REPLAY_UNFINISHED'), []]);
+});
+
+test('--keys-changed-since has a key that was rebuilt since, and for a position one that was parked', async () => {
+  await using app = await project('postgres');
+  const { owner } = app;
+  app.fail(7);
+  await app.insert([7], 'parked');
+  await owner.waitFor({ key: 'parked', id: 7, timeout: '1m' });
+  await app.insert([8], 'c');
+  await saved(owner, 'c', 8);
+  const { position } = await owner.bookmark('deploy');
+  app.fail();
+  await owner.deadLetters?.retry({ key: 'parked' });
+  await saved(owner, 'parked', 7);
+  await (
+    await owner.rebuild({ key: 'b' })
+  ).finished;
+  for (const keysChangedSince of [{ bookmark: 'deploy' }, { position }])
+    expect((await planOf(owner, { keysChangedSince })).keys?.toSorted()).toEqual(['b', 'parked']);
+});
+
 test('a failed hook leaves a problem, which an operator can dismiss', async () => {
   await using app = await project('postgres');
   app.fail(0);

@@ -39,6 +39,7 @@ export async function abandonReplay(
     () =>
       post<{ readonly changed: boolean }>(pipelinePath(pipeline, '/keys/release'), {
         key: `replay:${replay}`,
+        since: holds[0]?.at,
         ...operatorField(),
       }),
     ({ changed }) => (changed ? `${replay} is abandoned.` : `${replay} had ended already.`),

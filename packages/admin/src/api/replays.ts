@@ -67,6 +67,8 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
     tag,
     summary: 'Start a replay, which clears nothing; for its plan, start a dry run as for a rebuild',
     action: 'replay.start',
+    isPlanned: true,
+    about: withoutPlan,
     body: {
       from: point.or(z.literal('earliest')),
       to: point.or(z.literal('now')).optional(),
@@ -92,6 +94,8 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
     summary:
       'Start a rebuild in this process; for its plan, start a dry run and, while that runs, poll /replays for its id',
     action: 'rebuild.start',
+    isPlanned: true,
+    about: withoutPlan,
     body: selection,
     response: replaySchema.extend({
       times: timesSchema,
@@ -138,6 +142,11 @@ export function addReplays(api: Api, deps: ApiDependencies): void {
       return viewOf(found);
     },
   });
+}
+
+/** A plan's token has its keys, in a form that `logKeys` cannot hide. */
+function withoutPlan({ plan, ...fields }: { readonly plan?: unknown }): Record<string, unknown> {
+  return { ...fields, ...(plan !== undefined && { planned: true }) };
 }
 
 /**

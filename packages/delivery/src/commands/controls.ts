@@ -167,6 +167,7 @@ export class ControlOperations implements ControlClient {
       const ofReplay = holdsNamed(key, read);
       const entries = new Set(ofReplay.map(({ entry }) => entry));
       was = ofReplay[0]?.entry ?? null;
+      checkSame(was, since, 'hold');
       return was && { paused: read.paused, held: read.held.filter((entry) => !entries.has(entry)) };
     };
     const result = await this.#change((read) => {

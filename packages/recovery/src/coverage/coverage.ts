@@ -46,7 +46,7 @@ export type Omission =
   /** The table has the older events, but does not show their order. */
   | { readonly cause: 'order unknown'; readonly problem: string };
 
-/** Whether the omission is only a possibility, and not a known loss. Only a strict replay is refused for such a doubt. */
+/** Whether the omission is only a possibility, and not a known loss. Only a rebuild is refused for such a doubt. */
 export function isDoubt({ cause }: Omission): boolean {
   return ['rows unknown', 'rows untracked', 'order unknown', 'unchecked log', 'earlier repair'].includes(
     cause,

@@ -26,7 +26,7 @@ const DAY = 86_400_000;
 
 type Item = readonly [at: number, id: string];
 
-/** One session's writer of the late events. It begins a list for each day on which it has any. */
+/** One session's or replay's writer of the late events. It begins a list for each day on which it has any. */
 export class LateEvents {
   readonly #lists: IdListStore;
   readonly #pipeline: string;
@@ -38,9 +38,8 @@ export class LateEvents {
     this.#pipeline = pipeline;
   }
 
-  /** Resolves when the ids are stored. After a failure, call it again. */
+  /** Resolves when the ids are stored, and earlier calls have ended. After a failure, call it again. */
   add(ids: readonly string[]): Promise<void> {
-    if (ids.length === 0) return Promise.resolve();
     const written = this.#writing.then(() => this.#write(ids));
     this.#writing = written.catch(() => undefined);
     return written;
@@ -51,6 +50,7 @@ export class LateEvents {
     this.add([...new Map(events.map(({ key, id }) => [key, id])).values()]);
 
   async #write(ids: readonly string[]): Promise<void> {
+    if (ids.length === 0) return;
     const at = Date.now();
     if (this.#open === null || at >= this.#open.until) {
       const list = new PagedList(this.#lists, this.#pipeline, LATE, randomUUID());

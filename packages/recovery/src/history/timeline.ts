@@ -200,6 +200,20 @@ export class Timeline {
     return found;
   }
 
+  /** The commit time of a recorded event at this position or shortly before it, in Unix milliseconds; 0 if there is none. */
+  async timeAt(position: Position): Promise<number> {
+    let time = 0;
+    const isEarlier = (one: Position): boolean => this.compare(one, position) <= 0;
+    for (const { span, isTable, generation } of this.steps) {
+      if (isTable || generation > 0 || !isLogPosition(position) || !isEarlier(span.after)) continue;
+      const { skipped, page } = await this.#seek(span, ({ last }) => isEarlier(last));
+      const found =
+        page.findLast((entry) => isEarlier(entry.position))?.transaction.commitTime ?? skipped?.latest;
+      if (found !== undefined) time = Math.max(time, Date.parse(found));
+    }
+    return time;
+  }
+
   /**
    * Finds the place of a commit time among the recorded events of the log.
    *

@@ -41,10 +41,12 @@ export async function* changedKeys(
   }
   const { keys, since, notedAt } = point.backlog;
   const time = since ?? notedAt;
-  const late = time === undefined ? null : await keysHandledLate(timeline, Date.parse(time));
+  const at =
+    time === undefined ? await timeline.timeAt(await commitsAfter(timeline, point.from)) : Date.parse(time);
+  const late = await keysHandledLate(timeline, at);
   // A noted backlog has the keys that the doubts are about.
-  if (since !== null) omissions.sentences.push(...(late?.doubts ?? []));
-  yield* withKeyless(timeline, [...keys, ...(late?.keys ?? [])]);
+  if (since !== null || notedAt === undefined) omissions.sentences.push(...late.doubts);
+  yield* withKeyless(timeline, [...keys, ...late.keys]);
 }
 
 async function* keysAfter(

@@ -6,6 +6,7 @@ import { DryRunWork } from '../replay/work/dry-run-work.js';
 import { HandlerWarnings } from '../replay/work/handler-warnings.js';
 import { HandlerWork } from '../replay/work/handler-work.js';
 import { Handover, selectionOf } from '../replay/handover/handover.js';
+import { markHalfRebuilt } from '../replay/holds/half-rebuilt.js';
 import type { LiveHold } from '../replay/holds/live-hold.js';
 import type { InboxReplay } from '../replay/inbox/inbox-replay.js';
 import type { EventSelection } from '../replay/reading/log-slice.js';
@@ -132,9 +133,8 @@ export class KeyGroup implements Unit {
     for (const key of keys) {
       // An earlier attempt reported this key as incomplete and left it alone, but ended before it could release the
       // key.
-      if (plan.incomplete.has(key) && !request.allowIncomplete) {
+      if (plan.untouched.has(key)) {
         this.#wanted.delete(key);
-        plan.untouched.add(key);
         continue;
       }
       const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
@@ -185,7 +185,7 @@ export class KeyGroup implements Unit {
   #report(key: string, reason: string, isLeftOut: boolean): void {
     const { request, plan, inherited } = this.#options;
     if (isLeftOut) this.#wanted.delete(key);
-    if (isLeftOut && inherited.has(key) && request.mode === 'rebuild') {
+    if (isLeftOut && inherited.has(key) && request.mode === 'rebuild' && !request.dryRun) {
       const { problem, advice } = splitAdvice(reason, { replay: request.name, key });
       const giveUp = request.isLive
         ? advise`run ${releaseOf(request.name)}.`
@@ -292,7 +292,7 @@ export class KeyGroup implements Unit {
    * events, if the request allows that, and for one whose events are erased.
    */
   async #finishRest(): Promise<void> {
-    const { request, plan, hold, ranges } = this.#options;
+    const { config, request, plan, hold, ranges, inherited } = this.#options;
     const unseen = [...plan.pending].filter((key) => this.#wanted.has(key) && !this.#seen.has(key));
     for (const key of await ranges.erasedAmong(unseen)) this.#seen.add(key);
     for (const key of plan.pending) {
@@ -305,6 +305,15 @@ export class KeyGroup implements Unit {
       }
       if (!hasEvents && request.from === 'earliest')
         plan.leaveOut(key, key === key.trim() ? NO_EVENTS : HAS_SPACES);
+      // An earlier attempt has found events of this key, unless it was mistyped, and may have applied a part of them.
+      if (
+        !hasEvents &&
+        this.#wanted.has(key) &&
+        inherited.has(key) &&
+        request.mode === 'rebuild' &&
+        !request.dryRun
+      )
+        await markHalfRebuilt(config, request, key);
       this.#finish(key);
     }
   }

@@ -137,6 +137,10 @@ export class KeyUnits implements Units {
     };
   }
 
+  get leftOut(): number {
+    return this.#options.plan.untouched.size;
+  }
+
   get keyCounts(): KeyCounts {
     const { keys, incomplete, finished, pending } = this.#options.plan;
     const reported = incomplete.size - [...pending].filter((key) => incomplete.has(key)).length;
@@ -157,7 +161,8 @@ export class KeyUnits implements Units {
    */
   #isLeftOut(key: string): boolean {
     const { plan, ranges, request, inherited } = this.#options;
-    const problem = request.allowIncomplete || inherited.has(key) ? null : ranges.problemOf(key);
+    if (inherited.has(key)) return false;
+    const problem = request.allowIncomplete ? null : ranges.problemOf(key);
     if (problem !== null) plan.leaveOut(key, problem);
     if (!plan.untouched.has(key)) return false;
     plan.finish(key);
@@ -184,6 +189,7 @@ export class KeyUnits implements Units {
       );
     await this.#group?.handover?.save((key) => !plan.pending.has(key));
     await this.#confirmFinished();
+    await this.#options.handledKeys?.save();
     await plan.save();
     this.#isSaved = true;
   };

@@ -51,8 +51,6 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     for (const key of lock === null ? [] : plan.failed) if (!held.has(key)) plan.defer(key);
     plan.include(held);
     if (request.plan !== undefined) keepTo(request.plan, plan, held);
-    // A dry run reports a key that cannot be finished, and does not fail for it.
-    const inherited = lock === null ? new Set<string>() : held;
     // Find the start again, because entries may have expired since the plan was made. With the old start, their events
     // would be read twice: from the table and from the log.
     const first = request.fromTable ? await tableStart(timeline) : null;
@@ -66,7 +64,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     // whether the operator named them, and `obeysHolds` depends on that.
     const isNamed = request.keys === 'stored' && !plan.settings.asked.includes('"keysChangedSince"');
     const resumed = isNamed ? { ...request, keys: plan.keys } : request;
-    const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited, lock, release });
+    const units = new KeyUnits({ ...replay, request: resumed, plan, ranges, inherited: held, lock, release });
     if (!request.dryRun) await units.claim(epoch);
     const omissions = [...plan.settings.omissions, ...ranges.omissions];
     const total = plan.keys.length;

@@ -39,7 +39,7 @@ export class KeyPlan {
   readonly pending: Set<string>;
   /** The pending keys whose handler has failed. */
   readonly failed: Set<string>;
-  /** Keys that this attempt has reported and left as they are. */
+  /** The incomplete keys that are left as they are. */
   readonly untouched = new Set<string>();
   isDraft = false;
   /** Failed keys that are tried after all others. They are stored as pending. */
@@ -67,8 +67,10 @@ export class KeyPlan {
     if (digestOf(keys) !== note.digest) return null;
     const plan = new KeyPlan(name, keys, note);
     for (const found of await plan.#findings.items(note.reportPages)) {
-      if ('reason' in found) plan.incomplete.set(found.key, found);
-      else plan.unsettled[found.isUnsettled ? 'add' : 'delete'](found.key);
+      const { key } = found;
+      if ('reason' in found) plan.incomplete.set(key, { key, reason: found.reason });
+      else plan.unsettled[found.isUnsettled ? 'add' : 'delete'](key);
+      if ('isLeftOut' in found) plan.untouched.add(key);
     }
     return plan;
   }
@@ -136,8 +138,10 @@ export class KeyPlan {
 
   /** Reports a key that gets no event, and is not cleared. */
   leaveOut(key: string, reason: string): void {
-    this.report(key, reason);
+    if (this.untouched.has(key)) return;
     this.untouched.add(key);
+    this.incomplete.set(key, { key, reason });
+    this.#unsaved.push({ key, reason, isLeftOut: true });
   }
 
   /** Call it for each key that has been rebuilt. A key can be rebuilt again after an interruption. */

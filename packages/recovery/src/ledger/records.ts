@@ -342,7 +342,8 @@ const keyPlan = z.object({
 /** By replay, the keys of a replay of several, and its progress. That replay, 0.3.0. */
 export const KEY_PLAN = kind('keys:', { note: json(keyPlan), item: TEXT });
 
-const incomplete = z.object({ key: text, reason: text });
+/** `isLeftOut`: the key was not cleared, and got no event. Since 0.8.0. */
+const incomplete = z.object({ key: text, reason: text, isLeftOut: z.literal(true).optional() });
 const unsettled = z.object({ key: text, isUnsettled: z.boolean() });
 /** By replay, the keys that it found incomplete, and since 0.4.0 those that it left unsettled. That replay, 0.3.0. */
 export const KEY_FINDINGS = kind('incomplete:', { item: json(z.union([incomplete, unsettled])) });
@@ -365,7 +366,7 @@ export const BACKLOG = kind('backlog:', {
 
 /**
  * By a random id, the events that were handled late, each with the time. The note is a time before which all of them lie. Times are
- * Unix milliseconds. See `history/late-keys.ts`. The owner, 0.8.0.
+ * Unix milliseconds. See `history/late-keys.ts`. The owner, a replay and a rebuild, 0.8.0.
  */
 export const LATE = kind('late:', { note: json(number), item: json(z.tuple([number, text])) });
 /** From when the `LATE` lists are complete, as long as the history's last owner has one of these epochs. The owner, 0.8.0. */

@@ -89,7 +89,7 @@ export class RunningReplay implements Replay {
 
   summary(): ReplaySummary {
     const { keys, types } = this.#replay.tally;
-    const { leftKeys } = this.#opened.units;
+    const { leftKeys, leftOut = 0 } = this.#opened.units;
     const incompleteKeys = (this.#opened.units.incompleteKeys ?? this.#replay.inbox?.refusedKeys)?.map(
       this.#withFlags,
     );
@@ -99,6 +99,7 @@ export class RunningReplay implements Replay {
       ...counts,
       ...(leftKeys.length > 0 && { unsettledKeys: leftKeys }),
       ...(incompleteKeys && { incompleteKeys }),
+      ...(leftOut > 0 && { leftOut }),
       ...(this.#replay.request.dryRun && this.#state === 'completed' && { plan: this.#plan() }),
     };
   }

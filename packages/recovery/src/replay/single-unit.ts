@@ -50,8 +50,8 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
     });
     isAbandoned = request.isLive && hold?.isNew === true && !opened.isNew;
     const isReleased = isAbandoned && (await wasReleased(replay));
-    // Live events have been applied to its keys since. A rebuild clears them again, and a replay cannot undo that.
-    if (isReleased && !isRebuild) throw releasedError(request.name);
+    // Live events have been applied to its keys since. A rebuild clears them again, which the command `replay` must not.
+    if (isReleased && (!isRebuild || request.former !== undefined)) throw releasedError(request.name);
     let mustStartOver = isReleased;
     await hold?.own();
     for (let spoiler: string | undefined; clears && !request.dryRun;) {
@@ -124,6 +124,7 @@ class SingleUnit implements Units, Unit {
     const { config, request } = this.#replay;
     this.refused?.refuse();
     await this.handover?.save();
+    await this.#replay.handledKeys?.save();
     // An operator may have released the keys since the last check, so that live events came between the replayed ones.
     await this.hold?.confirm();
     await unmarkRebuilt(config, request, (key) => key === (request.filter.key ?? key));
@@ -140,6 +141,7 @@ class SingleUnit implements Units, Unit {
 
   async close(): Promise<void> {
     await this.handover?.save().catch(() => undefined);
+    await this.#replay.handledKeys?.save().catch(() => undefined);
     await this.#reader.close().catch(() => undefined);
   }
 

@@ -4,6 +4,7 @@ import type { ReplayHost } from './holds/hold-store.js';
 import type { LiveHold } from './holds/live-hold.js';
 import type { InboxReplay } from './inbox/inbox-replay.js';
 import type { OpenReplayRequest } from './reading/open-replay.js';
+import type { HandledKeys } from './work/handled-keys.js';
 import type { OpenWork } from './work/open-work.js';
 import type { ReplayPlan } from './request/plan.js';
 import type { PlanTerms } from './request/plan-terms.js';
@@ -43,6 +44,8 @@ export interface Units {
   /** For a replay of several keys: all of them, and those that this attempt covers or leaves as they are. */
   readonly keys?: readonly string[];
   covered?(): Pick<ReplayPlan, 'keys' | 'leftOut' | 'omissions'>;
+  /** As `ReplaySummary.leftOut`. */
+  readonly leftOut?: number;
   readonly keyCounts?: KeyCounts;
   readonly incompleteKeys?: readonly IncompleteKey[];
 }
@@ -60,6 +63,7 @@ export interface UnitsRequest extends OpenReplayRequest {
   readonly openWork: OpenWork;
   readonly tally: Tally;
   readonly terms: PlanTerms;
+  readonly handledKeys: HandledKeys | null;
   readonly inbox: InboxReplay | null;
   /** Null if the replay holds no keys. An undefined key stands for all. */
   readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;

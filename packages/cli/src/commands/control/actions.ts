@@ -85,7 +85,7 @@ export async function release(
   if (halfRebuilt.length > 0) text = `Removed the mark ${printable(key)} of pipeline ${pipeline}.`;
   for (const { replay } of replays)
     text =
-      `${released}, which abandons the replay ${replay}.\n${halfRebuiltText(await client.controls(), pipeline)}`.trimEnd();
+      `${released}, which ${key === `replay:${replay}` ? 'abandons' : 'was held by'} the replay ${replay}.\n${halfRebuiltText(await client.controls(), pipeline)}`.trimEnd();
   await answer(streams, options, { pipeline, was, changed }, text);
 }
 

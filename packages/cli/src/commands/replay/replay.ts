@@ -72,10 +72,7 @@ async function planAndRun(
   streams.stderr.write(planText(summary, options.handler));
   await confirm(question, options.yes, streams);
   const running = await start(pipeline, () => open({ plan }), io);
-  if (running === null) return interrupted(options, streams);
-  const outcome = await finish(running, options, streams);
-  // `--allow-incomplete` accepts missing events, and not a key that is left as it is.
-  return outcome === 'completed' && plan.clears && plan.leftOut.length > 0 ? 'unknown' : outcome;
+  return running === null ? interrupted(options, streams) : finish(running, options, streams);
 }
 
 /** Null if `stop` aborts while it opens. A later abort interrupts it. */
@@ -124,6 +121,9 @@ async function finish(running: Replay, options: AnyCommandOptions, streams: Stre
   await printSummary(summary, options, streams);
   // --allow-incomplete accepts a range that lacks events, and not a key that an inbox has refused.
   if (summary.state === 'completed' && (summary.inbox?.refusedKeys ?? 0) > 0) return 'unknown';
+  // `--allow-incomplete` accepts missing events, and not a key that a rebuild leaves as it is.
+  if (summary.state === 'completed' && summary.mode === 'rebuild' && summary.leftOut !== undefined)
+    return 'unknown';
   if (summary.state === 'completed')
     return summary.hasHistory && !summary.complete && options.allowIncomplete !== true
       ? 'unknown'

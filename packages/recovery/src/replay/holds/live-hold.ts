@@ -38,7 +38,7 @@ const WARN = { after: 20, every: 300 };
 interface LiveHoldOptions {
   readonly live: ReplayHost;
   readonly request: ReplayRequest;
-  /** The keys to hold. Undefined stands for all keys. A replay of one key also holds all keys if its key must not be stored. */
+  /** The keys to hold. Undefined stands for all keys. */
   readonly keys: readonly (string | undefined)[];
   /** Whether the owner may finish the replay after a crash. */
   readonly automatic: boolean;
@@ -69,7 +69,6 @@ export class LiveHold {
   readonly #options: LiveHoldOptions;
   readonly #heartbeat: InstanceReporter;
   readonly #by: string;
-  readonly #isResumable: boolean;
   readonly #ended = new AbortController();
   readonly #stopping = new AbortController();
   /** By key. */
@@ -89,7 +88,6 @@ export class LiveHold {
     const by = `${REPLAY_PROCESS}${id} on ${hostname()}`;
     this.#options = options;
     this.#by = by;
-    this.#isResumable = filter.key === undefined || keys.includes(filter.key);
     const handler = handlerName === '' ? undefined : handlerName;
     const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
     const several = request.keys && { several: true as const, group: id };
@@ -101,7 +99,7 @@ export class LiveHold {
       mode: storedMode(request),
       strict,
       remote,
-      automatic: automatic && this.#isResumable,
+      automatic,
     });
     const at = new Date().toISOString();
     for (const key of keys) this.#entries.set(key, { key: entryKey(name, key), by, at, note });
@@ -327,7 +325,7 @@ export class LiveHold {
   async keep(automatic: boolean, isSaved = false): Promise<void> {
     const isKept = await this.#end((entry) => {
       const isClean = isSaved && !this.#isSpoiled && noteOf(entry)?.spoiledBy === this.#by;
-      const change = { automatic: automatic && this.#isResumable, ...(isClean && { spoiledBy: undefined }) };
+      const change = { automatic, ...(isClean && { spoiledBy: undefined }) };
       return [{ ...withNote(entry, change), by: ENDED_REPLAY }];
     }).catch(this.#notUpdated);
     if (isKept && this.#options.request.isLive)

@@ -59,7 +59,8 @@ export async function unfinishedRange(
  * Returns the keys that the unfinished run still holds. Throws `REPLAY_UNFINISHED` unless the request takes all of them over.
  *
  * A new run releases the held keys that it does not cover. If the old one holds a and b, and the new one is only for a, then b
- * would be released half rebuilt. So would a key of a rebuild that a replay or another handler takes over.
+ * would be released half rebuilt. So would a key of a rebuild that a replay or another handler takes over: the owner
+ * would even finish the old run with the new one's list of keys.
  *
  * @param covers is given undefined for a hold of all keys
  */
@@ -157,10 +158,12 @@ async function unfinishedLine(
     keys = await list.items(Math.min(NAMED_KEYS + 1, (await list.readNote())?.pages ?? 0));
   }
   if ((asked.key ?? asked.keys) !== undefined && (keys ?? []).length === 0) return null;
-  // A run of 0.7.0 stores no mode. Its `rebuild` always began with the table.
+  // A run of 0.7.0 stores no mode. Its `rebuild` always began with the table, and took one key as a list.
   const mayClear = note ? note.strict === true : config.code.current?.onReplayStart !== undefined;
   const isRebuild =
-    range.mode === undefined ? mayClear && asked.fromTable === true : range.mode === 'rebuild';
+    range.mode === undefined
+      ? mayClear && asked.fromTable === true && asked.key === undefined
+      : range.mode === 'rebuild';
   // A replay with one `--key` is another request than one with a list of one key.
   if (!isRebuild && asked.keys !== undefined && keys?.length === 1) return null;
   return {
@@ -193,9 +196,6 @@ export async function release(
   const wasPinned = await unpin(config, replay);
   const saved = isAbandoned(wasPinned) ? await config.offsets.load(replay) : null;
   if (saved === null || !isReplayOffset(saved)) return wasPinned;
-  // A run that is still going has yet to notice that it has lost its holds, and a new attempt has new ones.
-  const reports = await config.offsets.instances.list(config.name + NAMED_HANDLERS);
-  if (reports.some(({ details }) => Reflect.get(Object(details), 'replay') === replay)) return wasPinned;
   if ((await config.offsets.replace(replay, saved, null)) === 'changed') return wasPinned;
   await new PagedList(listsOf(config), config.name, KEY_PLAN, replay).remove();
   await new PagedList(listsOf(config), config.name, KEY_FINDINGS, replay).remove();

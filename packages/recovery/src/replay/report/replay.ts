@@ -65,6 +65,8 @@ export interface ReplaySummary extends ReplayStatus {
   readonly plan?: ReplayPlan;
   /** For a replay of several keys, or into an inbox. */
   readonly incompleteKeys?: readonly IncompleteKey[];
+  /** How many of those were left as they are, even with `allowIncomplete`. Absent if none. */
+  readonly leftOut?: number;
   /**
    * Keys that a rebuild has ended at a parked or pending event, because that has failed. The live pipeline delivers it and the
    * later ones. Absent if there are none.

@@ -13,7 +13,7 @@ export function useRebuild(request: ReplayRequest, config: PipelineConfig): Reme
   const hasIndex = config.partitioned === undefined && listsOf(config) !== undefined;
   const isRecent = hasIndex && line.keys === undefined && request.from !== 'earliest';
   const since = line.since ?? (isRecent ? line.from : undefined);
-  const rebuild = replayCommand({ ...line, mode: 'rebuild', since }, config.name);
+  const rebuild = replayCommand({ ...line, mode: 'rebuild', since, restart: request.restart }, config.name);
   const keys = line.keys !== undefined || since !== undefined ? 'the keys' : 'all keys';
   return advise`To clear ${keys} and deliver all their events, run ${rebuild}.`;
 }

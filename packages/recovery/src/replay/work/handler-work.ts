@@ -20,6 +20,7 @@ import {
   succeededIn,
   type AnyHandler,
 } from '@strandline/delivery';
+import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from '../handover/handover.js';
 import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js';
@@ -37,6 +38,7 @@ interface HandlerWorkOptions extends OpenReplayRequest {
   readonly stream: ReplayStream;
   readonly tally: Tally;
   readonly handover: Handover | null;
+  readonly handledKeys?: HandledKeys | null;
   /** For a replay of several keys, in which one key can fail while the others finish. */
   readonly group?: {
     guard(handle: AnyHandler): AnyHandler;
@@ -173,7 +175,7 @@ export class HandlerWork implements ReplayWork {
   }
 
   #counted(): AnyHandler {
-    const { request, tally } = this.#options;
+    const { request, tally, handledKeys } = this.#options;
     const handle = request.handle as AnyHandler;
     return async (input, ctx) => {
       if (ctx.attempt > 1) tally.retries += 1;
@@ -184,7 +186,11 @@ export class HandlerWork implements ReplayWork {
         this.#failIfRefused,
       );
       if (result === NOT_CALLED) return NOT_CALLED;
-      for (const event of succeededIn(input, ctx)) if (given?.has(event) !== false) tally.add(event);
+      for (const event of succeededIn(input, ctx)) {
+        if (given?.has(event) === false) continue;
+        tally.add(event);
+        handledKeys?.add(event);
+      }
       return undefined;
     };
   }

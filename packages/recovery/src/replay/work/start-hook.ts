@@ -49,8 +49,8 @@ export async function callStartHook(
       }),
     );
   } catch (cause) {
-    // The hook may have deleted a part of the rows. A rebuild that was stopped keeps its hold instead.
-    if (!call.signal.aborted) await markHalfRebuilt(config, request, start.key);
+    // The hook may have deleted a part of the rows. A single unit that was stopped keeps its hold instead.
+    if (!call.signal.aborted || keys !== undefined) await markHalfRebuilt(config, request, start.key);
     throw new PipelineError(
       'REPLAY_HOOK',
       `onReplayStart failed, so the rebuild ${name} did not start${keys === undefined ? '' : ' one of its keys'}.`,
