@@ -158,22 +158,28 @@ export class FakeControls implements ControlStore {
   /** Awaited at the start of each call. */
   before: () => Promise<void> = () => Promise.resolve();
 
-  async load(): Promise<Controls> {
+  /** The holds of rebuilds through a named handler have a record of their own. */
+  #named: FakeControls | null = null;
+
+  async load(pipeline = ''): Promise<Controls> {
+    if (pipeline.endsWith('#replay')) return (this.#named ??= new FakeControls()).load();
     await this.before();
     return this.controls;
   }
 
-  async newer(_pipeline: string, revision: number): Promise<Controls | null> {
+  async newer(pipeline: string, revision: number): Promise<Controls | null> {
+    if (pipeline.endsWith('#replay')) return (this.#named ??= new FakeControls()).newer('', revision);
     this.polls += 1;
     await this.before();
     return this.controls.revision === revision ? null : this.controls;
   }
 
   async change(
-    _pipeline: string,
+    pipeline: string,
     read: Controls,
     by: Pick<Controls, 'paused' | 'held'>,
   ): Promise<Controls | null> {
+    if (pipeline.endsWith('#replay')) return (this.#named ??= new FakeControls()).change('', read, by);
     await this.before();
     if (this.controls.revision !== read.revision) return null;
     this.controls = { ...by, revision: read.revision + 1 };
