@@ -54,6 +54,7 @@ const NAMES = [
   'checks of release 9cf288a on mysql its unfinished comparison continues',
   'ids of release 9cf288a on mysql a repair repeats none of its expired events',
   'copies of release 3493b3b on mysql a refused copy stays refused',
+  'the installed 0.7.0 as the owner finishes a killed rebuild',
   ...Object.values(FEATURES).flatMap(({ tests }) => tests),
 ];
 

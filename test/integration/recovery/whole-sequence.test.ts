@@ -123,7 +123,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect(await run(stage, { ...EARLIEST, key: 'old' })).toMatchObject({
       ids: [later],
       complete: false,
-      omissions: [expect.stringMatching(/--from-table/)],
+      omissions: [expect.stringMatching(/older than the history/)],
     });
     expect(await run(stage, { key: 'old' })).toMatchObject({ ids: [...old, later], complete: true });
 

@@ -95,6 +95,8 @@ export const CI = {
     '^ids of release 9cf288a on (?!mysql its key stamps)',
     '^(?:ids|environments|records|copies) of release 3493b3b on mysql (?!a replay from a time)',
     '^\\w+ of release \\w+ on mariadb',
+    // It has to be built first, and an owner waits a while before it finishes a killed run.
+    '^the installed 0\\.7\\.0',
   ],
 };
 
