@@ -1241,14 +1241,110 @@ const projections: readonly Mutation[] = [
     line: 'parts.splice(1)',
     becomes: '[]',
   },
+  {
+    name: 'a replay clears its keys',
+    file: 'recovery/replay/request/plan-terms.js',
+    line: "return mode === 'rebuild' || former === 'lenient';",
+    becomes: 'return true;',
+  },
+  {
+    name: 'a plan does not fix the changed keys',
+    file: 'recovery/key-replay/open-plan.js',
+    line: "plan !== undefined && 'since' in keys",
+    becomes: 'false',
+  },
+  {
+    name: 'a key that the plan leaves out is cleared',
+    file: 'recovery/key-replay/open-key-units.js',
+    line: 'keepTo(request.plan, plan, held);',
+    becomes: ';',
+  },
+  {
+    name: 'a restart takes over the keys of another request',
+    file: 'recovery/replay/reading/unfinished.js',
+    line: 'holds.every(isCovered)',
+    becomes: 'true',
+  },
+  {
+    name: 'a restart overlooks the holds of another handler',
+    file: 'recovery/replay/reading/unfinished.js',
+    line: 'foreign.length === 0',
+    becomes: 'true',
+  },
+  {
+    name: "a refusal counts the request's own hold",
+    file: 'recovery/replay/reading/unfinished.js',
+    line: '!hasPlacedHold ||',
+    becomes: 'true ||',
+  },
+  {
+    name: 'an abandoned rebuild leaves no mark',
+    file: 'delivery/commands/controls.js',
+    line: 'halfRebuiltBy(holdsNamed(key, read), true)',
+    becomes: '[]',
+  },
+  {
+    name: 'an abandoned rebuild through a named handler leaves no mark',
+    file: 'delivery/commands/controls.js',
+    line: 'if (marks.length > 0)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'a failed hook leaves no mark',
+    file: 'recovery/replay/work/start-hook.js',
+    line: 'if (!call.signal.aborted)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'a rebuilt key keeps its mark',
+    file: 'recovery/key-replay/key-units.js',
+    line: 'key !== null && finished.has(key)',
+    becomes: 'false',
+  },
+  {
+    name: 'a released rebuild of all keys completes',
+    file: 'recovery/replay/single-unit.js',
+    line: 'await this.hold?.confirm();',
+    becomes: '',
+  },
+  {
+    name: 'a released key counts as rebuilt',
+    file: 'recovery/key-replay/key-units.js',
+    line: 'await hold?.confirm();',
+    becomes: '',
+  },
+  {
+    name: 'a handled dead letter is not noted as late',
+    file: 'delivery/dead-letters/table.js',
+    line: 'this.#context.noteLate?.(',
+    becomes: 'void (',
+  },
+  {
+    name: 'an event that was held is not noted as late',
+    file: 'recovery/history/owned-history.js',
+    line: 'if (late.length > 0)',
+    becomes: 'if (false)',
+  },
+  {
+    name: 'a time that the history does not reach raises no doubt',
+    file: 'recovery/key-replay/handled-late.js',
+    line: 'doubts.push(EXPIRED);',
+    becomes: ';',
+  },
+  {
+    name: "a range takes a former server's end into the new timeline",
+    file: 'recovery/replay/reading/recorded-log.js',
+    line: 'await requireEnd(request.source, request.opening, end, state.identity);',
+    becomes: '',
+  },
 ];
 
 const environments: readonly Mutation[] = [
   {
     name: 'databases of one name share an offset',
     file: 'delivery/environment/scope.js',
-    line: 'hash.slice(0, 8)',
-    becomes: "''",
+    line: 'scope === PLAIN ? bare : bare + SEPARATOR + scope',
+    becomes: 'bare',
   },
   {
     name: 'a pipeline with a plain name starts without a set-up',

@@ -21,6 +21,7 @@ test(
       'caughtUp',
       'handedOver',
       'refusals',
+      'planned',
     ])
       expect(figures.seen[count], count).toBeGreaterThan(0);
   },
@@ -30,7 +31,15 @@ test('schedules that failed before still pass', async () => {
   const { runs, broken, seen } = await simulate('projections', '--found');
   expect(broken).toEqual([]);
   expect(runs).toBeGreaterThan(0);
-  for (const count of ['repairs', 'rebuiltInRepair', 'pruningWaits'])
+  for (const count of [
+    'repairs',
+    'rebuiltInRepair',
+    'pruningWaits',
+    'metUnfinished',
+    'halfRebuilt',
+    'restored',
+    'lateKeys',
+  ])
     expect(seen[count], count).toBeGreaterThan(0);
 });
 

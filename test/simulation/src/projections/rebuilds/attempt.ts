@@ -10,6 +10,7 @@ import type { RebuildWorld } from './world.js';
 export const COMMAND_TIMEOUT = 90_000;
 
 export interface Attempt {
+  /** The name of the run. */
   readonly role: string;
   readonly interruption: Interruption | null;
   readonly start: (pipeline: Pipeline, process: Process) => Promise<Replay>;
@@ -42,9 +43,15 @@ export async function attempt(
     };
   });
   const interrupt = (): void => {
-    if (interruption?.calls !== state.calls || !['kill', 'stop'].includes(interruption.by)) return;
+    if (interruption?.calls !== state.calls || ['failure', 'hook'].includes(interruption.by)) return;
     world.clock.answer(process, interruption.delay, () => {
       world.say(() => `${process.name} gets ${interruption.by}`);
+      if (interruption.by === 'release') {
+        world.clock.after(0, () => {
+          stage.take({ kind: 'abandon', name: role });
+        });
+        return;
+      }
       if (interruption.by === 'stop') {
         state.isStopped = true;
         void (state.replay ?? pipeline).stop();

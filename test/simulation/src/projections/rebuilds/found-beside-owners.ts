@@ -3,7 +3,7 @@ import type { RebuildScenario } from './scenario.js';
 /** Minimized schedules in which a rebuild misjudged what the live handler had done, or was doing. */
 export const BESIDE_OWNERS: Readonly<Record<string, RebuildScenario>> = {
   'a skipped event that the log brought again followed those that a rebuild had delivered': {
-    seed: 651003099,
+    seed: 2,
     setup: {
       sharedStore: false,
       stateTables: false,
@@ -62,7 +62,7 @@ export const BESIDE_OWNERS: Readonly<Record<string, RebuildScenario>> = {
     slowCommits: { interval: 5000, delay: 700 },
   },
   'a rebuild ran beside the handler of a repair, which reported no process': {
-    seed: 7,
+    seed: 1,
     hidesLock: true,
     setup: {
       sharedStore: false,

@@ -1,5 +1,6 @@
 import { PLAIN_SETUP } from '../../recovery/scenario.js';
 import { BESIDE_OWNERS } from './found-beside-owners.js';
+import { FOUND_OPERATORS } from './found-operators.js';
 import {
   rebuildScenarioOf,
   withLosses,
@@ -211,7 +212,10 @@ export const FOUND_REBUILDS: readonly { readonly name: string; readonly scenario
     name,
     scenario: withLosses(rebuildScenarioOf(seed)),
   })),
-  ...Object.entries({ ...SCHEDULES, ...BESIDE_OWNERS }).map(([name, scenario]) => ({ name, scenario })),
+  ...Object.entries({ ...SCHEDULES, ...BESIDE_OWNERS, ...FOUND_OPERATORS }).map(([name, scenario]) => ({
+    name,
+    scenario,
+  })),
   {
     name: 'a row that was discarded without a key came back once it was corrected',
     scenario: DISCARDED_WITHOUT_KEY,

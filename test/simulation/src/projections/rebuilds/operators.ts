@@ -51,7 +51,7 @@ function varied(command: Command, random: Random): Command {
     answer: random.pick(['first', 'later', 'not'] as const),
     interruption: interruption && {
       ...interruption,
-      ...(random.chance(0.15) && { by: 'hook' }),
+      ...(random.chance(0.3) && { by: random.pick(['hook', 'release'] as const) }),
       next: drawNext(random) ?? interruption.next,
     },
   };

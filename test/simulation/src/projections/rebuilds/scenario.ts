@@ -24,9 +24,12 @@ export interface OtherRequest {
   readonly handler?: Command['handler'];
 }
 
-/** What ends the first attempt at a command: SIGKILL, Ctrl-C, a handler that fails for one event, or a hook that clears and fails. */
+/**
+ * What ends the first attempt at a command: SIGKILL, Ctrl-C, a handler that fails for one event, a hook that clears and fails, or
+ * a second operator who releases its keys.
+ */
 export interface Interruption {
-  readonly by: 'kill' | 'stop' | 'failure' | 'hook';
+  readonly by: 'kill' | 'stop' | 'failure' | 'hook' | 'release';
   /** Calls of the hook and the handler that begin before it. */
   readonly calls: number;
   /** Milliseconds after the last of those, or after the start. */

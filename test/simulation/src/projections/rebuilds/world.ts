@@ -154,16 +154,21 @@ export class RebuildWorld implements Facts {
       if ('lag' in step) this.losses.schedule(step, owner);
       else
         this.clock.after(step.at, () => {
-          world.say(() => `STEP ${JSON.stringify(step)}`);
-          this.#tasks.push(this.#take(step, owner));
+          this.take(step);
         });
     if (steps.some((step) => 'lag' in step)) void this.losses.watch(owner);
     await world.sleep(1 + Math.max(0, ...[...commits, ...steps].map(({ at }) => at)));
-    await Promise.all(this.#tasks);
+    // A task can add further ones.
+    for (const task of this.#tasks) await task;
     await this.#settle(owner);
     if (await this.halfRebuilt.restore(owner)) await this.#settle(owner);
     if (this.#scenario.pruneDelay !== undefined) await this.#unblockPruning();
     this.seen.handedOver = this.application.handedOver;
+  }
+
+  take(step: Exclude<Step, LogFault>): void {
+    this.world.say(() => `STEP ${JSON.stringify(step)}`);
+    if (this.#owner !== null) this.#tasks.push(this.#take(step, this.#owner));
   }
 
   async #take(step: Exclude<Step, LogFault>, owner: Supervisor): Promise<void> {
@@ -313,6 +318,8 @@ export class RebuildWorld implements Facts {
     const last = this.rows.findLast((row) => !this.lost.has(row));
     if (pointOf(offsets.saved(PIPELINE)?.watermark ?? positionOf(database.end)) < (last?.point ?? 0))
       return ['the pipeline does not settle', 'its offset stays behind'];
+    // A run that was released can store a list late. The owner reads it when the next rebuild ends, and then removes it.
+    if (reported.live.length > 0) return null;
     const lists = await store.store({ state: false }).idLists?.().notes(PIPELINE);
     const list = [...(lists?.keys() ?? [])].find((name) => name.startsWith('rebuilt:'));
     return list === undefined ? null : ['a list of rebuilt events is left', 'after everything has settled'];

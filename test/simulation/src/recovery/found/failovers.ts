@@ -890,7 +890,7 @@ export const failovers: readonly Found[] = [
   {
     name: 'the same with other delays',
     scenario: scenario(
-      911814,
+      1,
       { log: 'binlog', sharedStore: true, onGap: 'repair', standby: true, failingCalls: 0.02, slowest: 400 },
       {
         commits: [
