@@ -1308,6 +1308,12 @@ const projections: readonly Mutation[] = [
     becomes: '',
   },
   {
+    name: 'a released rebuild resumes',
+    file: 'recovery/replay/single-unit.js',
+    line: 'let mustStartOver = isReleased;',
+    becomes: 'let mustStartOver = false;',
+  },
+  {
     name: 'a released key counts as rebuilt',
     file: 'recovery/key-replay/key-units.js',
     line: 'await hold?.confirm();',

@@ -48,9 +48,9 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
       request: { ...request, handle, seesUnfinished: true },
       sieve,
     });
-    isAbandoned = request.isLive && hold?.isNew === true && !opened.isNew;
+    isAbandoned = hold?.isNew === true && !opened.isNew;
     const isReleased = isAbandoned && (await wasReleased(replay));
-    // Live events have been applied to its keys since. A rebuild clears them again, which the command `replay` must not.
+    // Live events or rebuilds have changed its keys since. A rebuild clears them again, which the command `replay` must not.
     if (isReleased && (!isRebuild || request.former !== undefined)) throw releasedError(request.name);
     let mustStartOver = isReleased;
     await hold?.own();

@@ -90,6 +90,10 @@ export const FOUND_OPERATORS: Readonly<Record<string, RebuildScenario>> = {
   'a rebuild of one key completed although it was released': schedule(ROWS, [
     rebuild(1_000, { key: 'a' }, interrupted('release', 'repeat')),
   ]),
+  'a released rebuild through a named handler resumed, and completed without an event': schedule(
+    [...ROWS, commit(4_000, 'a')],
+    [rebuild(1_000, 'all', { ...interrupted('release', 'abandon'), handler: 'named' })],
+  ),
   'a key was parked at the time, and is retried after it': schedule(
     [commit(0, 'a', 'flaky'), commit(500, 'b')],
     [{ at: 6_000, kind: 'heal' }, { at: 6_001, kind: 'retry' }, rebuild(9_000, { since: 5_000 })],
