@@ -23,7 +23,7 @@ const NOT_SHOWN = [
   /(url|headers|password) function|Correct the function|subject is a function|receivers in webhook\(/,
   // The config has a hook, or a handler of the user's.
   /onReplayStart (failed|has failed|clears\.|delete)|(load returns|config has|config's) onReplayStart|has no onReplayStart, so|Add onReplayStart/,
-  /A config module must/,
+  /A config module must|calls an inbox from a function/,
 ];
 
 test('a message that a YAML config can cause asks for no function, and prints no TypeScript', () => {

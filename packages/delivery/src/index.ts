@@ -212,6 +212,6 @@ export { payloadViewOf } from './commands/keys.js';
 export { letterRecord, type LetterRecord } from './commands/letter-record.js';
 export { detailsOf, sortInstances, type Instance, type Instances } from './status/instances.js';
 export { shellWord } from '@strandline/core';
-export { deadLettersCommand, releaseCommand } from './support/key-commands.js';
+export { deadLettersCommand, releaseCommand, rebuildCommand } from './support/key-commands.js';
 export { errorPattern } from './telemetry/error-pattern.js';
 export { errorWarning } from './support/warnings.js';

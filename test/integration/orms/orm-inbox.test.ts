@@ -551,7 +551,10 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
         await handle(event, settled);
         return (await db.records(`${table} WHERE inbox = 'shop'`)) === 1;
       });
-      const [access, replay] = [inboxAccessOf(handle), { replay: 'again', live: 'shop' }];
+      const [access, replay] = [
+        inboxAccessOf(handle) ?? expect.fail('no inbox'),
+        { replay: 'again', live: 'shop' },
+      ];
       await access.suspendExpiry({ ...replay, until: Date.now() + 60_000 });
       expect(await access.lookUp({ ...replay, outboxServer: null }, [event, next()])).toMatchObject([
         { state: 'recorded' },

@@ -59,19 +59,11 @@ export function mayHaveExpired(event: OutboxEvent, answer: InboxAnswer, isUndate
 /** The same in any copy of Strandline. */
 const INBOX_ACCESS = Symbol.for('strandline.inboxAccess');
 
-const ELSEWHERE: InboxAnswer = { state: 'elsewhere' };
-
-const NO_INBOX: InboxAccess = {
-  coverage: () => Promise.resolve('none'),
-  lookUp: (_, events) => Promise.resolve(events.map(() => ELSEWHERE)),
-  suspendExpiry: () => Promise.resolve(),
-};
-
 export function setInboxAccess(handler: object, access: InboxAccess): void {
   setOwnMark(handler, INBOX_ACCESS, access);
 }
 
-/** Sees through routes and threads. A user's wrapper or proxy may convert or drop events, and so shows no inbox. */
-export function inboxAccessOf(handler: object | undefined): InboxAccess {
-  return (getOwnMark(handler, INBOX_ACCESS) ?? NO_INBOX) as InboxAccess;
+/** Sees through routes and threads. A user's wrapper or proxy may convert or drop events, and so has none. */
+export function inboxAccessOf(handler: object | undefined): InboxAccess | null {
+  return (getOwnMark(handler, INBOX_ACCESS) ?? null) as InboxAccess | null;
 }

@@ -39,5 +39,6 @@ export function answerOf(
 ): Promise<unknown> {
   const events: OutboxEvent[] = [];
   for (const reader = new ByteReader(bytes); !reader.atEnd;) events.push(readEvent(reader));
-  return inboxAccessOf(handlers[handler])[method](request as never, events);
+  // Nothing else is asked of a handler without an inbox.
+  return inboxAccessOf(handlers[handler])?.[method](request as never, events) ?? Promise.resolve('none');
 }

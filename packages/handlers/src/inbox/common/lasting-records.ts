@@ -29,7 +29,7 @@ export class LastingRecords implements InboxAccess {
   readonly #database: Database<unknown>;
   readonly #options: ValidOptions;
   /** That of the effect, which tells the events that a `routeEffect` ignores. */
-  readonly #effect: InboxAccess;
+  readonly #effect: InboxAccess | null;
   /** The last run for which `refuseHidden` has prepared the table. */
   #preparedRun: string | undefined;
 
@@ -48,8 +48,8 @@ export class LastingRecords implements InboxAccess {
     events: readonly OutboxEvent[],
   ): Promise<readonly InboxAnswer[]> {
     const subject = this.#subjectOf(request);
-    const routed = await this.#effect.lookUp(request, events);
-    if (subject === null) return routed;
+    const routed = (await this.#effect?.lookUp(request, events)) ?? [];
+    if (subject === null) return events.map((_, index) => routed[index] ?? { state: 'elsewhere' });
     const answers = await this.#read(subject, events, request.outboxServer);
     return answers.map((answer, index) => (routed[index]?.state === 'ignored' ? routed[index] : answer));
   }

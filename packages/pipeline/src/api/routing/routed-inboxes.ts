@@ -6,7 +6,9 @@ export function routedInboxes(table: RouteTable): InboxAccess {
   const all = table.targets.map(inboxAccessOf);
   return {
     async coverage(request) {
-      const [only = 'none', ...others] = new Set(await Promise.all(all.map((one) => one.coverage(request))));
+      const [only = 'none', ...others] = new Set(
+        await Promise.all(all.map(async (one) => one?.coverage(request) ?? 'none')),
+      );
       return others.length === 0 ? only : 'some';
     },
 
@@ -19,14 +21,14 @@ export function routedInboxes(table: RouteTable): InboxAccess {
         else if (target !== 'fail') byTarget.get(target)?.push(event);
       }
       for (const [target, own] of byTarget) {
-        const found = own.length === 0 ? [] : await inboxAccessOf(target).lookUp(request, own);
-        for (const [index, event] of own.entries()) answers.set(event, found[index]);
+        const found = own.length === 0 ? [] : await inboxAccessOf(target)?.lookUp(request, own);
+        for (const [index, event] of own.entries()) answers.set(event, found?.[index]);
       }
       return events.map((event) => answers.get(event) ?? { state: 'elsewhere' });
     },
 
     async suspendExpiry(request) {
-      for (const one of all) await one.suspendExpiry(request);
+      for (const one of all) await one?.suspendExpiry(request);
     },
   };
 }

@@ -1,5 +1,4 @@
 import {
-  inboxAccessOf,
   type InboxAccess,
   type InboxAnswer,
   type InboxCoverage,
@@ -32,10 +31,10 @@ export class InboxDesk {
   #timer: NodeJS.Timeout | undefined;
   #renewing: Promise<void> = Promise.resolve();
 
-  constructor(replay: OpenReplayRequest) {
+  constructor(replay: OpenReplayRequest, access: InboxAccess) {
     const { config, request } = replay;
     this.#replay = replay;
-    this.#access = inboxAccessOf(request.userHandler ?? config.code.current?.handle);
+    this.#access = access;
     this.#request = { replay: request.name, live: request.isLive ? config.name : null };
   }
 

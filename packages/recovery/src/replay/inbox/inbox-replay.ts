@@ -1,4 +1,4 @@
-import type { InboxCoverage, OutboxEvent, Position } from '@strandline/core';
+import { inboxAccessOf, type InboxCoverage, type OutboxEvent, type Position } from '@strandline/core';
 import { openHandlers } from '@strandline/delivery';
 import type { LiveHold } from '../holds/live-hold.js';
 import type { OpenReplayRequest, Sieve } from '../reading/open-replay.js';
@@ -33,10 +33,11 @@ export class InboxReplay {
   /** Null for a rebuild, for a run that 0.7.0 has begun, and for any other handler. */
   static async of(replay: OpenReplayRequest): Promise<InboxReplay | null> {
     const { config, request, log, signal } = replay;
-    if (storedMode(request) !== 'replay') return null;
+    const access = inboxAccessOf(request.userHandler ?? config.code.current?.handle);
+    if (access === null || storedMode(request) !== 'replay') return null;
     // Only a thread knows what its module exports.
     if (config.threads !== undefined) await openHandlers(config, log, signal);
-    const desk = new InboxDesk(replay);
+    const desk = new InboxDesk(replay, access);
     const coverage = await desk.coverage();
     if (coverage === 'none') return null;
     await desk.prepare();

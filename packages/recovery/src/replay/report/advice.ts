@@ -1,7 +1,6 @@
 import { advise, joined, pasteable, strandline, type Remedy } from '@strandline/core';
-import { entryKey, problemOf, type PipelineError } from '@strandline/delivery';
+import { entryKey, problemOf, rebuildCommand, type PipelineError } from '@strandline/delivery';
 import { REFORMATTED } from '../../history/restore.js';
-import { flag } from '../request/command.js';
 
 /*
  * A summary says in plain sentences what a replay lacks, and the plan of several keys stores them. Some end in advice
@@ -38,7 +37,7 @@ export function withoutDiscarded(key: string): Remedy {
 
 /** @param handler a name in `handlers`; empty for the live handler */
 export function rebuildKey(key: string, handler = ''): Remedy {
-  const rebuild = strandline('rebuild', ...flag('--key', key), ...flag('--handler', handler || undefined));
+  const rebuild = rebuildCommand([key], handler || null);
   return advise`To clear the key and deliver all its events, run ${rebuild}.`;
 }
 

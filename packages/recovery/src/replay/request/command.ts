@@ -57,7 +57,7 @@ export function replayCommand(line: CommandLine, pipeline: string): Remedy {
 }
 
 /** A value such as --version must not be taken for an option. */
-export function flag(name: string, value: string | undefined): string[] {
+function flag(name: string, value: string | undefined): string[] {
   if (value === undefined) return [];
   return value.startsWith('-') ? [`${name}=${value}`] : [name, value];
 }
