@@ -255,7 +255,7 @@ export const EXEMPTIONS = {
     page: 'docs/reference/rare-faults.md',
     sentence:
       'The handler gets the event from the log after the rows of the repair, even if those are newer.',
-    neededBy: ['recovery', 3109704],
+    neededBy: ['recovery', 'an event came from the log after the newer rows of a repair'],
   },
   unplacedLoss: {
     page: 'docs/reference/rare-faults.md',
@@ -348,12 +348,12 @@ export const EXEMPTIONS = {
     page: 'docs/guides/cleaning-up.md',
     sentence:
       'If rows were deleted before a replay began, or the table has no rows left, a lost log can keep the replay from finishing.',
-    neededBy: ['projections', 'a replay had read pruned rows from a binlog that was then purged'],
+    neededBy: ['projections', 'a deletion was under way when a rebuild began, and the log was lost'],
   },
   ranMeanwhile: {
     page: 'docs/reference/failure-handling.md',
     sentence:
-      'If the key is being delivered, a skip or discard takes up to two seconds to stop it. Events that ran meanwhile count as handled.',
+      'If a handler call goes on for five more seconds, or the owner does not reply, the action still takes place.',
     neededBy: ['projections', 'a key is discarded while its dead letters run, and then rebuilt'],
   },
 

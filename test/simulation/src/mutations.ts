@@ -928,8 +928,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a replay from the oldest entry is always complete',
     file: 'recovery/coverage/older-events.js',
-    line: 'const expired = isOrigin ?',
-    becomes: 'const expired = true ?',
+    line: 'const expired = isOrigin ||',
+    becomes: 'const expired = true ||',
   },
   {
     name: 'a replay leaves out a deleted row silently',
@@ -1292,7 +1292,7 @@ const projections: readonly Mutation[] = [
   {
     name: 'a failed hook leaves no mark',
     file: 'recovery/replay/work/start-hook.js',
-    line: 'if (!call.signal.aborted)',
+    line: 'if (!call.signal.aborted || keys !== undefined)',
     becomes: 'if (false)',
   },
   {

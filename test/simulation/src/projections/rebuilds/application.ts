@@ -46,7 +46,7 @@ export class Application {
   readonly deliveredLive = new Map<Row, Caller>();
   /** How often a rebuild has done that. */
   handedOver = 0;
-  /** The events that the live pipeline has given the handler, with their wall time. */
+  /** The events that the live handler was given, also by rebuilds and replays, with their wall time. */
   readonly liveCalls: { readonly row: Row; readonly time: number }[] = [];
   readonly clearances: Clearances;
   readonly #world: World;
@@ -162,7 +162,7 @@ export class Application {
     if (this.#handlers.share === true && ctx.attempt > 1)
       this.#facts.broken('an event has spent an attempt without failing', `key ${keys.join()}`);
     probe?.called();
-    if (ctx.pipeline === PIPELINE)
+    if (target === 'live')
       for (const event of events) this.liveCalls.push({ row: this.#rowOf(event), time: world.clock.wall });
     const isReplay = ctx.pipeline !== PIPELINE && ctx.replayRun?.isRebuild !== true;
     // A replay through a named handler holds no keys.

@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** The planning and delivery of repairs. */
@@ -629,5 +630,9 @@ export const repairs: readonly Found[] = [
         commands: [{ at: 1_227, kind: 'hold', key: 'b', lasts: 2_500 }],
       },
     ),
+  },
+  {
+    name: 'an event came from the log after the newer rows of a repair',
+    scenario: { ...recoveryScenarioOf(3109704), seed: 1 },
   },
 ];
