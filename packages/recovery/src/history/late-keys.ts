@@ -70,17 +70,21 @@ export class LateEvents {
 /**
  * Records that this owner notes late events. Call it before the history is claimed. If the history's last owner did not, as one
  * of 0.7.0, the notes are complete only from now on.
+ *
+ * @param isFirstStart is asked if there is no history. The notes of a new pipeline are complete since the time 0.
  */
 export async function beginNoting(
   lists: IdListStore,
   { store }: HistoryConfig,
   { pipeline, epoch }: HistoryFence,
+  isFirstStart: () => Promise<boolean>,
 ): Promise<LateEvents> {
   const [ledger, state] = await Promise.all([Ledger.read(lists, pipeline), store.state(pipeline)]);
   const known = state && notedSince(ledger, state.epoch);
   // The claim may fail, and the history then keeps the epoch that it has.
   const epochs = state === null || known === null ? [epoch] : [state.epoch, epoch];
-  await ledger.set(LATE_SINCE, { since: known ?? Date.now(), epochs });
+  const since = state === null && (await isFirstStart()) ? 0 : (known ?? Date.now());
+  await ledger.set(LATE_SINCE, { since, epochs });
   return new LateEvents(lists, pipeline);
 }
 

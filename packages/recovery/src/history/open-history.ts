@@ -109,11 +109,18 @@ export async function openHistory(
   };
   const lists = listsOf(config);
   await lists?.prepare();
+  const { at, isCommitted } = decodeProgress(stream.offset);
   const fence = { pipeline: storedAs(config), epoch };
   const late =
-    lists && config.partition === undefined ? await beginNoting(lists, config.history, fence) : undefined;
+    lists && config.partition === undefined
+      ? await beginNoting(
+          lists,
+          config.history,
+          fence,
+          async () => !isCommitted && isFirstStart(config, { spans: [], fence }),
+        )
+      : undefined;
   const owned = await claimHistory(config.history, fence, log, late);
-  const { at, isCommitted } = decodeProgress(stream.offset);
   const found =
     at.kind === 'log'
       ? around(owned.spans, watermark, compare)
@@ -195,7 +202,10 @@ function tableSpan(
 }
 
 /** Whether an offset that no owner has committed is the pipeline's first, so that no event precedes its history. */
-async function isFirstStart(config: PipelineConfig, { spans, fence }: OwnedHistory): Promise<boolean> {
+async function isFirstStart(
+  config: PipelineConfig,
+  { spans, fence }: Pick<OwnedHistory, 'spans' | 'fence'>,
+): Promise<boolean> {
   if (spans.length > 0) return false;
   if (fence.epoch === 1) return true;
   // The offset store's record of an `offsets set` can be lost with that store. An earlier owner's checkpoint is in the
