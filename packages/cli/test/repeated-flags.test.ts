@@ -11,6 +11,7 @@ const REPEATABLE = [
   'run --pipeline',
   'rebuild --key',
   'replay --key',
+  'erase --key',
 ];
 
 function leavesOf(command: Command, path: string[] = []): [string[], Command][] {

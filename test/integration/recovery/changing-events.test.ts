@@ -213,15 +213,14 @@ describe.each(sourceKinds)('on %s, the guide to changing events', { timeout: 240
     for (const key of ['41', '42', '43', '41']) await shop.write(key, 1);
     await shop.write('42', 2);
     await shop.untilFailures(1);
-    expect((await shop.command(snippet('--key 42 --dry-run'))).stdout).toMatch(
-      /^2 events: .*1 dead letter\n/s,
-    );
-    const erase = `${blocks.find(({ text }) => text.trim().endsWith('erase --key 42'))?.text.trim() ?? ''} --yes`;
+    const command = snippet('erase --key 42').replace(' --key 43', '').trim();
+    expect((await shop.command(`${command} --dry-run`)).stdout).toMatch(/^2 events: .*1 dead letter\n/s);
+    const erase = `${command} --yes`;
     const { code, stdout } = await shop.command(erase);
     expect(code).toBe(5);
     await app.sql(/^ {2}(delete from .*)$/m.exec(stdout)?.[1] ?? expect.fail(stdout));
     expect(await shop.command(erase)).toMatchObject({ code: 0 });
-    await app.sql("delete from entries where k = '42'");
+    expect(await app.sql("select 1 from entries where k = '42'")).toEqual([]);
     shop.written.delete('42');
     expect(await app.sql(`select 1 from ${app.table('dead_letters')}`)).toEqual([]);
 

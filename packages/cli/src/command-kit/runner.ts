@@ -34,7 +34,7 @@ export interface CommandContext<Client> {
   readonly pipeline: string;
   readonly client: Client;
   readonly streams: Streams;
-  /** Every pipeline of the config, whichever is selected. */
+  /** Every pipeline of the config, whichever is selected. An action that uses another one stops it. */
   readonly configured: readonly Pipeline[];
 }
 
@@ -114,7 +114,7 @@ export class CommandRunner {
       report(error, `pipeline ${names.join(', ')}`, names.length === 1 ? names[0] : undefined);
     } finally {
       // Closes the connections that the action opened. A failure to close does not change the result.
-      await Promise.all(config.pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));
+      await Promise.all(pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));
     }
   }
 }

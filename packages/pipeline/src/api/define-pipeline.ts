@@ -80,8 +80,8 @@ function projectionOf(pipeline: Pipeline): Projection {
   if (projection !== undefined) return projection;
   throw new PipelineError(
     'PIPELINE_CONTROL',
-    'One of the pipelines of the erasure is not a result of definePipeline() of this release.',
-    'Pass each as that function has returned it.',
+    'One of the pipelines of the erasure is of an earlier release, or is no pipeline.',
+    'Give the pipelines themselves, without a wrapper, and define all with this release.',
   );
 }
 

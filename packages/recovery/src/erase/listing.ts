@@ -49,7 +49,7 @@ export async function listEvents(
   wanted: ReadonlySet<string>,
 ): Promise<Listing> {
   const { config, outbox, pruner, store, lists } = context;
-  const own = readers.at(-1) as Reader;
+  const own = readers.at(-1) ?? readers[0];
   const hidden = await outbox.hiddenTables();
   if (hidden !== null)
     throw refusal('Some outbox tables may be hidden from this user, with rows of the key.', hidden);

@@ -1,4 +1,4 @@
-import { advise, forPipeline, type Offset, type Remedy } from '@strandline/core';
+import { advise, forPipeline, type Offset, type Remedy, type SourceIdentity } from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf, RETIRE } from '@strandline/delivery';
 import { ErasedKeys } from '../history/erased-keys.js';
 import { HistoryNotes } from '../history/notes.js';
@@ -55,15 +55,15 @@ export async function findReaders(context: EraseContext): Promise<readonly [...R
   const last = await readerOf(context, own, own);
   const others: Reader[] = [];
   for (const one of found)
-    if (one !== own && (required.includes(one.pipeline) || (await mayRead(context, one, own))))
+    if (one !== own && (required.includes(one.pipeline) || (await mayRead(context, one, own.identity))))
       others.push(await readerOf(context, one, own));
   return [...others, last];
 }
 
-async function mayRead(
+export async function mayRead(
   { pruner, registry }: EraseContext,
-  { pipeline, offset, identity }: KnownPipeline,
-  own: KnownPipeline,
+  { pipeline, offset, identity }: Omit<KnownPipeline, 'atCheckpoint'>,
+  own: SourceIdentity,
 ): Promise<boolean> {
   if (pruner.relationOf(identity) === 'other') return false;
   if (offset === null)
@@ -71,7 +71,7 @@ async function mayRead(
       Object.keys(identity).length > 0 ||
       (await pruner.isAccountedFor?.(pipeline, await registry.keyMappingOf(pipeline))) !== true
     );
-  if (isSameLog(identity, own.identity, 'same')) return true;
+  if (isSameLog(identity, own, 'same')) return true;
   // The offset names a table of the same name, but in another log. That may be an unrelated replication topology.
   // `heldBack` shows it: it reports the pipeline of an unrelated topology only when it is told that the pipeline must
   // read this outbox.

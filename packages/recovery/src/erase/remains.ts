@@ -11,6 +11,7 @@ import {
 import { erasedRecords } from '../history/erasure-marks.js';
 import { TABLE_PREFIX } from '../history/erasures.js';
 import { entriesOfKeys } from '../history/stretches.js';
+import { Ledger } from '../ledger/ledger.js';
 import {
   BACKLOG,
   BASELINE,
@@ -25,6 +26,7 @@ import { finishOrAbandon, idFor } from '../prune/history-guard.js';
 import type { EraseContext } from './context.js';
 import { lettersOf, type Listing } from './listing.js';
 import { whenRecorded } from './obstacles.js';
+import { mayRead } from './readers.js';
 import type { GivenKeys } from './rebuilds.js';
 import { remainder, some, type Remainder } from './report.js';
 import { StoredKeys } from './stored-keys.js';
@@ -177,18 +179,14 @@ async function inControls({
 
 async function inLists({ lists, pipeline, stored }: Search): Promise<Remainder[]> {
   const remains: Remainder[] = [];
-  for (const [name, note] of await lists.notes(pipeline)) {
-    let isFound = stored.areIn(note);
-    const hasPages = !WITHOUT_KEYS.some((kind) => name.startsWith(kind.name));
-    for (let number = 0; hasPages && !isFound; number += 1) {
-      const page = await lists.page(pipeline, name, number);
-      if (page === null) break;
-      isFound = stored.areIn(
-        page,
-        OF_KEYS.some((kind) => name.startsWith(kind.name)),
-      );
-    }
-    if (!isFound) continue;
+  const isOf = (kinds: readonly { readonly name: string }[], name: string): boolean =>
+    kinds.some((kind) => name.startsWith(kind.name));
+  const ledger = await Ledger.read(lists, pipeline);
+  const found = await ledger.search(
+    (note) => stored.areIn(note),
+    (name) => (isOf(WITHOUT_KEYS, name) ? null : (page) => stored.areIn(page, isOf(OF_KEYS, name))),
+  );
+  for (const name of found) {
     const replay = name.startsWith(KEY_PLAN.name) ? name.slice(KEY_PLAN.name.length) : null;
     remains.push(
       replay === null
@@ -235,7 +233,7 @@ async function inReplays({ config }: EraseContext, keys: ReadonlySet<string>): P
 async function inReports(search: Search, keys: readonly string[]): Promise<Remainder[]> {
   const { config, letters, pipeline, stored, signal } = search;
   await config.deadLetters?.state?.().instances.sweep?.(pipeline);
-  for (const giveUpAt = performance.now() + PATIENCE; ; await pause(POLL_INTERVAL, signal)) {
+  for (const giveUpAt = performance.now() + PATIENCE; ;) {
     signal.throwIfAborted();
     const reports = await config.offsets.instances.list(pipeline);
     const isRunning = ({ state }: InstanceReport): boolean => state !== 'failed';
@@ -259,18 +257,16 @@ async function inReports(search: Search, keys: readonly string[]): Promise<Remai
               ),
             ]),
       ];
+    await pause(POLL_INTERVAL, signal);
   }
 }
 
 /** A pipeline of the config that shares neither store reads the outbox too, and only its own erasure reaches its records. */
-async function inOtherStores(
-  { projections, pruner }: EraseContext,
-  { readers, ids, rows }: Listing,
-): Promise<Remainder[]> {
+async function inOtherStores(context: EraseContext, { readers, ids, rows }: Listing): Promise<Remainder[]> {
   const remains: Remainder[] = [];
   const ownIdentity = readers.at(-1)?.offset.identity ?? {};
-  for (const { name, offsets, history, partitioned } of projections.map(({ config }) => config)) {
-    if (partitioned !== undefined || readers.some(({ pipeline }) => pipeline === name)) continue;
+  for (const { name, offsets, history, source } of context.projections.map(({ config }) => config)) {
+    if (source.given.outbox === undefined || readers.some(({ pipeline }) => pipeline === name)) continue;
     const unchecked = (why: string): Remainder =>
       remainder(
         name,
@@ -279,7 +275,9 @@ async function inOtherStores(
       );
     try {
       const offset = await offsets.load(name);
-      if (offset === null || pruner.relationOf(offset.identity) === 'other') continue;
+      if (offset === null) continue;
+      if (!(await mayRead(context, { pipeline: name, offset, identity: offset.identity }, ownIdentity)))
+        continue;
       const theirs = new Map([...ids].map((id) => [idFor(offset.identity, ownIdentity, id), id]));
       const recorded = await history?.store.lookUp(name, [...theirs.keys()]);
       const marked = new Set((await history?.store.erased(name, [...theirs.keys()]))?.map(({ id }) => id));

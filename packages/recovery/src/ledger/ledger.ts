@@ -59,6 +59,29 @@ export class Ledger {
     this.#decoded.delete(kind.name + id);
   }
 
+  /**
+   * The names of the records, also of unknown kinds, whose note or one of whose pages passes a test of its stored text.
+   *
+   * @param pageTest by a record's name; null if its pages need not be read
+   */
+  async search(
+    noteTest: (note: string) => boolean,
+    pageTest: (name: string) => ((page: readonly string[]) => boolean) | null,
+  ): Promise<string[]> {
+    const names: string[] = [];
+    for (const [name, note] of this.#notes) {
+      const test = pageTest(name);
+      let isFound = noteTest(note);
+      for (let number = 0; test !== null && !isFound; number += 1) {
+        const page = (await this.#store?.page(this.#pipeline, name, number)) ?? null;
+        if (page === null) break;
+        isFound = test(page);
+      }
+      if (isFound) names.push(name);
+    }
+    return names;
+  }
+
   list<Note, Item>(kind: Kind<Note, Item>, id = ''): PagedList<Note, Item> {
     return new PagedList(this.#store, this.#pipeline, kind, id);
   }

@@ -47,7 +47,13 @@ export function addErase(program: Command, runner: CommandRunner): void {
       return runner.run(
         options,
         { confirms: options.dryRun === true ? undefined : 'Erasing a key' },
-        (context, [pipeline]) => erase(pipeline, options, context),
+        async (context, [pipeline]) => {
+          try {
+            return await erase(pipeline, options, context);
+          } finally {
+            await Promise.allSettled(context.configured.map((one) => one.stop()));
+          }
+        },
       );
     });
 }

@@ -44,7 +44,7 @@ function pipelineLines({
     ...(rebuild === null
       ? []
       : [
-          `  then rebuilds ${amount(rebuild.keys.length, 'key')}, which onReplayStart clears: ${rebuild.keys.map(keyText).join(', ')}`,
+          `  then clears and rebuilds ${amount(rebuild.keys.length, 'key')}: ${rebuild.keys.map(keyText).join(', ')}`,
         ]),
   ];
 }
