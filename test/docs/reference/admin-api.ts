@@ -29,7 +29,7 @@ chooses again.
 ## Audit log
 
 Every requested change goes to \`/audit\` and the log, with the unverified name in \`by\`, the client address and the outcome. Rejected
-requests go only to the log, at most once per error code every ten seconds.
+requests go only to the log, at most once per error code every ten seconds. The dry run of a retry, skip or discard is not recorded.
 
 ## Errors and limits
 

@@ -181,6 +181,7 @@ export function clientWith(letters: DeadLetter[], typed?: string): FakeClientWit
     streams,
     explain: () => Promise.resolve(''),
     heldAmong: () => Promise.resolve([]),
+    configured: [],
   };
   return { at, client, wrote };
 }

@@ -14,7 +14,7 @@ function queueOf(...names: string[]) {
   const keys = new StoredKeys();
   const push = (key: string): void => {
     const stored = keys.set(key, { is: 'queued', settled: 0 });
-    stored.head = { key, id: '', position: '', group: key.charAt(0), commitTime: '' };
+    stored.head = { key, id: '', type: null, position: '', group: key.charAt(0), commitTime: '' };
     queue.push(stored);
   };
   const takeAll = () => Array.from({ length: MAX_KEYS }, () => queue.take(MAX_KEYS, false) ?? []).flat();

@@ -46,6 +46,7 @@ const EXAMPLES: Required<Pick<InstanceDetails, Exclude<OptionalField<InstanceDet
     message: 'The slot is gone.',
     remedy: 'Repair the gap.',
   },
+  retryingStored: 2,
   sqlStoreUnwritable: true,
   inboxUnavailable: true,
   halfRebuilt: true,
