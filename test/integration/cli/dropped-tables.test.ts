@@ -99,7 +99,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     },
   );
 
-  test('a replay from the table restores a key that was parked in a dropped store', async () => {
+  test('a rebuild restores a key that was parked in a dropped store', async () => {
     const { folder, as, ends, write, setUp, seen } = await projecting('parked');
     const run = folder.start(['run', ...DOTENV], { env: { REFUSED: '2' } });
     await write('1', '2', '3');

@@ -9,7 +9,8 @@ afterAll(() => releases[Symbol.asyncDispose]());
 
 const LONG = { timeout: 300_000 };
 const WHOLE = 'replay --from earliest';
-const LIST = '--key a --key b';
+/** Keys take their turns in this order. */
+const LIST = '--key b --key a';
 /** The word AFTER_3 stands for the position of event 3. */
 const PART = 'replay --from AFTER_3';
 
