@@ -126,9 +126,9 @@ export async function* lettersOf(
   let trueKeys: Map<string, string> | undefined;
   for await (const page of list({}))
     for (const letter of page) {
-      if (letter.failure?.error.code === 'LETTERS_DAMAGED' && trueKeys === undefined) {
+      if (trueKeys === undefined) {
         trueKeys = new Map();
-        // The store finds a dead letter by the hash of its key.
+        // The store finds a dead letter by the hash of its key. A pipeline without any is spared these queries.
         for (const key of keys)
           for await (const ofKey of list({ key })) for (const { id } of ofKey) trueKeys.set(id, key);
       }
