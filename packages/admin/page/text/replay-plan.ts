@@ -43,6 +43,9 @@ export function planText(dryRun: ReplayResponse, handler: string | undefined): s
           `${who} gets ${events} of ${keys} again. Nothing is cleared.`,
           'Side effects are repeated, unless the handler is an inbox, or it or its destination checks for a replay.',
         ]),
+    ...(plan.includesLater
+      ? ['Events that commit until it starts are included, so that the newest comes last.']
+      : []),
     ...(inbox === undefined ? [] : [inboxText(inbox)]),
     ...(handler === undefined ? [`Live events ${waits}.`] : []),
     ...(incompleteCount > 0

@@ -11,10 +11,10 @@ const MAX_PLAN_BYTES = 64 * 1_024 * 1_024;
 
 /** No process stores a plan, so the client carries it. It is packed, because a response abbreviates keys, and a request is limited. */
 export function planView(plan: ReplayPlan): PlanView {
-  const { clears, keys, events, unfinished } = plan;
+  const { clears, keys, events, includesLater, unfinished } = plan;
   const token = deflateRawSync(JSON.stringify(plan)).toString('base64url');
   const listed = { keys: keys?.slice(0, LISTED_KEYS) ?? null, keyCount: keys?.length ?? null };
-  return { clears, ...listed, events, unfinished, token };
+  return { clears, ...listed, events, includesLater, unfinished, token };
 }
 
 /** The pipeline validates the fields. Throws `ADMIN_REQUEST`. */

@@ -9,6 +9,7 @@ export const replayPlanSchema = z
     keys: z.array(text).readonly().nullable().describe('The first 1,000; null for all keys'),
     keyCount: number.nullable(),
     events: number,
+    includesLater: z.boolean().describe('The keys also get the events that commit until the run starts'),
     unfinished: z
       .enum(['continued', 'discarded'])
       .nullable()

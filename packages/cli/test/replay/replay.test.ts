@@ -8,7 +8,7 @@ import { keptStreams, PLAN, ReplayedPipeline, SUMMARY } from './scripted-replay.
 const never = new AbortController().signal;
 const all: ReplayCommandOptions = { from: parseFrom('earliest'), yes: true };
 const SHOWN =
-  'Plan:\nclear        nothing\ndeliver      1200 events, to the live handler\nkeys         all\nlive events  wait until it has finished\n';
+  "Plan:\nclear        nothing\ndeliver      1200 events, to the live handler\nkeys         all\nalso         these keys' events that commit until it starts\nlive events  wait until it has finished\n";
 
 describe('strandline replay', () => {
   test('passes only the given options and the plan to the pipeline', async () => {

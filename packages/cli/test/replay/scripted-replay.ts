@@ -42,6 +42,7 @@ export const PLAN: ReplayPlan = {
   leftOut: [],
   omissions: [],
   events: 1_200,
+  includesLater: true,
   unfinished: null,
   request: 'digest',
 };

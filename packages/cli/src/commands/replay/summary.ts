@@ -69,6 +69,7 @@ function planTable(summary: ReplaySummary, handler: string | undefined): string 
     ],
     ...(inbox === undefined ? [] : [['leave out', inboxCounts(summary).join('; ')]]),
     ['keys', keysText(plan)],
+    ...(plan.includesLater ? [['also', "these keys' events that commit until it starts"]] : []),
     ...(handler === undefined ? [['live events', waits]] : []),
     ...(unfinished === null ? [] : [['unfinished', `${name} ${UNFINISHED[unfinished]}`]]),
   ])}`;

@@ -11,6 +11,9 @@ const MAX_KEYS = 1_000_000;
 const OUT_OF_ORDER =
   'The inbox lacks an event of this key and has applied a later one, so the replay leaves the key as it is. The event would come out of order.';
 
+const PASSED_OVER =
+  'The inbox also lacks an earlier event of this key, of another type, so the replay leaves the key as it is. Replay it without --type.';
+
 type Doubt = Extract<Standing, { readonly state: 'in doubt' }>;
 
 /**
@@ -25,6 +28,8 @@ export class InboxCheck {
   readonly #replay: OpenReplayRequest;
   /** The keys with an event that the replay would apply. */
   readonly #lacking = new Set<string>();
+  /** The keys with a missing event that the request's type leaves out. */
+  readonly #passedOver = new Set<string>();
 
   constructor(replay: OpenReplayRequest) {
     this.#replay = replay;
@@ -48,15 +53,19 @@ export class InboxCheck {
     const { request, config } = this.#replay;
     if (this.refused.has(key)) return;
     if (standing.state === 'recorded' && this.#lacking.has(key)) this.#refuse(key, OUT_OF_ORDER);
-    if (!isWanted) return;
-    if (standing.state === 'in doubt') {
+    // Another handler has had no live events that its replay could fall behind.
+    const isMissing = standing.state === 'missing' && request.isLive;
+    if (isMissing && !isWanted) this.#passedOver.add(key);
+    if (isMissing && isWanted) {
+      if (this.#passedOver.has(key)) this.#refuse(key, PASSED_OVER);
+      else this.#lacking.add(key);
+    }
+    if (standing.state === 'in doubt' && isWanted) {
       if (request.keys === undefined)
         throw doubtError('REPLAY_REFUSED', this.#replay, standing, 'This attempt has applied nothing.');
       this.#refuse(key, `${doubtText(standing)} The replay leaves the key as it is.`);
     }
-    // Another handler has had no live events that its replay could fall behind.
-    if (standing.state === 'missing' && request.isLive) this.#lacking.add(key);
-    if (this.#lacking.size + this.refused.size > MAX_KEYS)
+    if (this.#lacking.size + this.#passedOver.size + this.refused.size > MAX_KEYS)
       throw new PipelineError(
         'REPLAY_REFUSED',
         `The inbox lacks events of more than ${String(MAX_KEYS)} keys, whose order one replay cannot check. Nothing was applied.`,

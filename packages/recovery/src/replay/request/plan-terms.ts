@@ -26,6 +26,7 @@ export async function termsOf(
   const options = [config.name, mode, name, handlerName, restart, fromTable, allowIncomplete];
   return {
     clears: clearsKeys(request),
+    includesLater: to === 'now',
     unfinished: isUnfinished ? (restart ? 'discarded' : 'continued') : null,
     request: hash('sha256', JSON.stringify([...options, ...range])).slice(0, 32),
     ...(typeof from === 'object' && 'time' in from && { from: from.time }),

@@ -20,6 +20,8 @@ export interface ReplayPlan {
   readonly omissions: readonly string[];
   /** The number of events that the dry run has found. */
   readonly events: number;
+  /** Whether the range ends where the run starts, so that it also has the events that commit until then. */
+  readonly includesLater: boolean;
   /** What becomes of an unfinished run with the same name; null if there is none. */
   readonly unfinished: 'continued' | 'discarded' | null;
   /** A digest of the options. */
@@ -36,6 +38,7 @@ export const planSchema = z.strictObject({
   leftOut: z.array(z.strictObject({ key: z.string(), reason: z.string() })),
   omissions: z.array(z.string()),
   events: z.int().min(0),
+  includesLater: z.boolean(),
   unfinished: z.enum(['continued', 'discarded']).nullable(),
   request: z.string(),
   from: z.iso.datetime().optional(),
