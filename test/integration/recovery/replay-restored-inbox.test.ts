@@ -226,6 +226,19 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     expect(await shop.trail()).toBe('1r 2r 3r 4r');
   });
 
+  test('refuses a key whose missing event follows a missing one of another type', async () => {
+    await using shop = await Shop.create(kind);
+    await shop.start({ handle: shop.db.handler(append) });
+    await shop.commit('first');
+    const restore = await shop.backUp();
+    await shop.commit('a:placed', 'a:paid', 'b:paid', 'b:shipped');
+    await restore();
+    const summary = await shop.replay({ ...BACKUP, type: 'paid' });
+    expect(summary).toMatchObject({ complete: false, incompleteKeys: [{ key: 'a' }] });
+    expect(await shop.trail()).toBe('1 4r');
+    expect(await shop.replay(BACKUP)).toMatchObject({ complete: true, events: 3 });
+  });
+
   test('neither applies nor refuses what the inbox rightly lacks, and leaves the live pipeline its events', async () => {
     await using shop = await Shop.create(kind);
     let isBroken = true;
