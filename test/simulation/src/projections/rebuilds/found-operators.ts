@@ -41,6 +41,10 @@ function schedule(
   };
 }
 
+function withKilledRelease(commits: readonly Commit[], steps: readonly Scheduled<Step>[]): RebuildScenario {
+  return { ...schedule(commits, steps), killsRelease: true };
+}
+
 const ROWS = [commit(0, 'aaaaaabbbbbb')];
 const REPLAY = { kind: 'replay', partial: 'from', allowIncomplete: true } as const;
 
@@ -71,7 +75,7 @@ export const FOUND_OPERATORS: Readonly<Record<string, RebuildScenario>> = {
       interrupted('stop', { selection: { key: 'b' }, restart: true, handler: 'named' }),
     ),
   ]),
-  'a refusal advised the release of its own hold, again and again': schedule(ROWS, [
+  'a refusal advised the release of its own hold, again and again': withKilledRelease(ROWS, [
     rebuild(1_000, { key: 'a' }, { ...interrupted('kill', { selection: 'all' }), answer: 'not' }),
   ]),
   'a rebuild is abandoned, and live events follow': schedule(
@@ -84,16 +88,19 @@ export const FOUND_OPERATORS: Readonly<Record<string, RebuildScenario>> = {
   'the hook fails after it has cleared': schedule(ROWS, [
     rebuild(1_000, 'all', interrupted('hook', 'repeat')),
   ]),
-  'a rebuild of all keys completed although it was released': schedule(ROWS, [
+  'a rebuild of all keys completed although it was released': withKilledRelease(ROWS, [
     rebuild(1_000, 'all', interrupted('release', 'repeat')),
   ]),
-  'a rebuild of one key completed although it was released': schedule(ROWS, [
+  'a rebuild of one key completed although it was released': withKilledRelease(ROWS, [
     rebuild(1_000, { key: 'a' }, interrupted('release', 'repeat')),
   ]),
-  'a released rebuild through a named handler resumed, and completed without an event': schedule(
+  'a released rebuild through a named handler resumed, and completed without an event': withKilledRelease(
     [...ROWS, commit(4_000, 'a')],
     [rebuild(1_000, 'all', { ...interrupted('release', 'abandon'), handler: 'named' })],
   ),
+  'a rebuild is repeated after a release that has left its progress': withKilledRelease(ROWS, [
+    rebuild(1_000, 'all', interrupted('stop', 'abandon and repeat')),
+  ]),
   'a key was parked at the time, and is retried after it': schedule(
     [commit(0, 'a', 'flaky'), commit(500, 'b')],
     [{ at: 6_000, kind: 'heal' }, { at: 6_001, kind: 'retry' }, rebuild(9_000, { since: 5_000 })],

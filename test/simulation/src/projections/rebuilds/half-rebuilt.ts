@@ -1,4 +1,4 @@
-import { COMMAND_TIMEOUT } from '../../recovery/process.js';
+import { COMMAND_TIMEOUT, type Process } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
 import type { Supervisor } from '../supervisor.js';
 import { Job } from './job.js';
@@ -25,8 +25,10 @@ export class HalfRebuilt {
   readonly #stage: RebuildWorld;
   /** The run that was abandoned last. */
   #name = DEFAULT_NAME;
+  #killsRelease: boolean;
 
-  constructor(stage: RebuildWorld) {
+  constructor(stage: RebuildWorld, killsRelease: boolean) {
+    this.#killsRelease = killsRelease;
     this.#stage = stage;
   }
 
@@ -44,12 +46,19 @@ export class HalfRebuilt {
     this.#name = name;
     const holds = await stage.holds();
     const held = KEYS.filter((key) => holds.includes(entry) || holds.includes(`${entry}:${key}`));
-    const outcome = await stage.world.runIn(
-      stage.application.define('release'),
-      COMMAND_TIMEOUT,
-      ({ control }) => control.release(entry),
-    );
-    if (outcome.kind === 'done') await this.left(name, held);
+    const release = stage.application.define('release');
+    const ends: Promise<unknown>[] = [
+      stage.world.runIn(release, COMMAND_TIMEOUT, ({ control }) => control.release(entry)),
+    ];
+    if (this.#killsRelease) ends.push(this.#killOnceReleased(name, release.process));
+    this.#killsRelease = false;
+    await Promise.race(ends);
+    await this.left(name, held);
+  }
+
+  async #killOnceReleased(name: string, process: Process): Promise<void> {
+    while (!process.isDead && (await this.#stage.isHeldBy(name))) await this.#stage.world.sleep(1);
+    process.isDead = true;
   }
 
   /** The run has given up these keys. Those that it has cleared, and that lack an effect which they had, are damaged. */

@@ -290,6 +290,9 @@ export class Job {
     const { answer = 'first' } = this.#command;
     const printed = requestIn(stepsOf(answer));
     if (stepsOf(answer) === '') stage.broken('a rebuild fails', message);
+    const wasOfKeys = Object.keys(this.#first.keys).length > 0;
+    if (wasOfKeys && message.includes('It holds all keys') && !(await stage.isHeldBy(request.name)))
+      stage.broken('a refusal names a hold that does not exist', message);
     stage.seen.metUnfinished += 1;
     if (answer === 'not') {
       if (stepsOf(answer).includes('keys release')) await stage.halfRebuilt.abandon(request.name);

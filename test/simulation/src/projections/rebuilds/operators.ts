@@ -36,6 +36,7 @@ export function withOperators(scenario: RebuildScenario): RebuildScenario {
   );
   return {
     ...scenario,
+    killsRelease: random.chance(0.3),
     commits: inOrder([...scenario.commits, ...commits]),
     steps: inOrder([...steps, ...abandons]),
   };

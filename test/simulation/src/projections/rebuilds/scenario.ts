@@ -95,6 +95,8 @@ export interface Handlers {
 export interface RebuildScenario extends RecoveryScenario {
   readonly handlers: Handlers;
   readonly steps: readonly Scheduled<Step>[];
+  /** The first command that abandons a run is killed once it has released the keys, so the run's progress stays. */
+  readonly killsRelease?: boolean;
   /** Set if the owner prunes: the milliseconds between its rounds. */
   readonly pruneEvery?: number;
   /** Milliseconds that the check before a deletion takes, and then the deletion. */

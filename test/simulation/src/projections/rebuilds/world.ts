@@ -54,7 +54,7 @@ export class RebuildWorld implements Facts {
   readonly application: Application;
   readonly losses: Losses = new Losses(this);
   readonly lost = this.losses.rows;
-  readonly halfRebuilt: HalfRebuilt = new HalfRebuilt(this);
+  readonly halfRebuilt: HalfRebuilt;
   /** The wall time from which the schedule's times count. */
   startedAt = 0;
   /** The attempts at rebuilds and replays that are under way. */
@@ -78,6 +78,7 @@ export class RebuildWorld implements Facts {
     this.#scenario = scenario;
     this.clock = this.world.clock;
     this.chance = this.world.chance;
+    this.halfRebuilt = new HalfRebuilt(this, scenario.killsRelease === true);
     this.application = new Application(this.world, scenario, this);
   }
 

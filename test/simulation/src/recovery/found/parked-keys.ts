@@ -403,7 +403,7 @@ export const parkedKeys: readonly Found[] = [
   {
     name: 'a repair placed the second of two dead letters of one event',
     scenario: scenario(
-      40006613,
+      1,
       { log: 'binlog', onGap: 'repair', overflows: true },
       {
         commits: [commit(1141, 'ccb'), commit(1147, 'bb'), commit(1624, 'b'), commit(2025, 'b')],

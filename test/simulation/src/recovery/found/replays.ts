@@ -1002,7 +1002,7 @@ export const replays: readonly Found[] = [
       { log: 'binlog' },
       {
         commits: [commit(3304, 'a')],
-        faults: [{ at: 3428, kind: 'purge log', lag: 60, down: 0 }],
+        faults: [{ at: 3431, kind: 'purge log', lag: 60, down: 0 }],
         commands: [
           { at: 1563, kind: 'switch history' },
           { at: 1944, kind: 'prune' },
