@@ -68,7 +68,7 @@ class Shop implements AsyncDisposable {
       ...this.pipelines.shared,
       ...options,
     };
-    this.#pipeline = this.pipelines.keep(definePipeline(all as PipelineOptions));
+    this.#pipeline = this.pipelines.keep(definePipeline(all as unknown as PipelineOptions));
     await this.#pipeline.start();
     return this.#pipeline;
   }
@@ -247,7 +247,7 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
       return append(tx, event, ctx);
     });
     const pipeline = await shop.start({
-      handle: route({ ignored: 'ignore' }, { unknown: apply }),
+      handle: route({ paid: apply, bad: apply, filtered: apply }, { unknown: 'ignore' }),
       filter: ({ type }: { type: string }) => type !== 'filtered',
     });
     await shop.commit('a');

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { inboxAccessOf } from '@strandline/core';
 import { databaseKinds, statementsOf } from '@strandline/test-kit';
 import type { Pool, PoolClient } from 'pg';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -259,6 +260,18 @@ describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
       vi.advanceTimersByTime(50_000);
       await handle(outboxEvent('1'), context({ settledBefore: hoursAgo(0) }));
       expect(await ages(db)).toEqual([30, 0]);
+    });
+
+    test('a replay distrusts all before the oldest record if an earlier release may have had a shorter keep', async () => {
+      await using db = await InboxDatabase.create(kind);
+      const access = inboxAccessOf(await prepare(db, 24 * hour)) ?? expect.fail('no inbox');
+      await addRecords(db, 'shop', [1, 0]);
+      const trustedHours = async (hasEarlierRelease: boolean): Promise<number> => {
+        const request = { replay: 'again', live: 'shop', outboxServer: null, hasEarlierRelease };
+        const [answer] = await access.lookUp(request, [outboxEvent('1')]);
+        return Math.round((Date.now() - Number(answer?.state === 'missing' && answer.expiredUntil)) / hour);
+      };
+      expect([await trustedHours(false), await trustedHours(true)]).toEqual([22, 1]);
     });
 
     test('as fast as it grows, a piece with each turn', async () => {
