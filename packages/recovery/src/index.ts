@@ -1,7 +1,7 @@
 export { verdictOf } from './coverage/coverage.js';
 export { distinct, type OpenGap } from './coverage/gaps.js';
 export type { Projection } from './erase/context.js';
-export { erase, type EraseOptions } from './erase/erase.js';
+export { erase, type KeyErasure } from './erase/erase.js';
 export type { ClosingRebuild, ErasedPipeline, EraseReport, Remainder } from './erase/report.js';
 export { erasedDeliveries, erasedRecords } from './history/erasure-marks.js';
 export { isVoid } from './history/generations.js';

@@ -22,7 +22,7 @@ import type {
   Totals,
 } from '@strandline/delivery';
 import type {
-  EraseOptions as KeyErasure,
+  KeyErasure,
   EraseReport,
   PruneReport,
   PruneRequest,

@@ -44,7 +44,7 @@ import { sharedErasureMarksOf } from './traces.js';
  * The next attempt lists and removes everything that a crash has left.
  */
 
-export interface EraseOptions {
+export interface KeyErasure {
   /** One key, exactly as the events of this pipeline have it. */
   readonly key?: string;
   /** Several keys, instead of `key`. */
@@ -64,7 +64,7 @@ const schema = z
     keys: z.array(z.string()).min(1, 'must not be empty').optional(),
     dryRun: z.boolean().default(false),
     review: z
-      .custom<EraseOptions['review']>((value) => typeof value === 'function', 'must be a function')
+      .custom<KeyErasure['review']>((value) => typeof value === 'function', 'must be a function')
       .optional(),
   })
   .refine(({ key, keys }) => (key === undefined) !== (keys === undefined), 'must have either key or keys');
@@ -78,7 +78,7 @@ interface Removal {
 
 /** See `Pipeline.erase`. */
 export async function erase(
-  options: EraseOptions,
+  options: KeyErasure,
   request: EraseRequest & { readonly checkIdentity: (dryRun: boolean) => Promise<void> },
 ): Promise<EraseReport> {
   const { key, keys, dryRun, review } = validated(
