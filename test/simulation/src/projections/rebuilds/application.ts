@@ -233,7 +233,8 @@ export class Application {
     if (
       before.replay === null &&
       !exempt('repeatedSuffix', this.#facts.hasCrashed(before)) &&
-      !exempt('repeatedDeadLetter', isParkedToo)
+      !exempt('repeatedDeadLetter', isParkedToo) &&
+      !exempt('releasedWhileRunning', this.clearances.released.has(by.process))
     )
       this.#facts.broken('a rebuild gives a handled event as new', `${nameOf(row)} in ${by.process.name}`);
   }
