@@ -241,9 +241,10 @@ describe('a pipeline on a topic of Kafka', () => {
         last.set(key, offsetOf(position));
       }
     }
+    // The owner raises the revision by itself. Anyone else would have to raise the epoch to write.
     expect((await pipeline.offset.show()).offset).toMatchObject({
       watermark: saved.offset?.watermark,
-      revision: saved.offset?.revision,
+      epoch: saved.offset?.epoch ?? expect.fail('There is no offset.'),
     });
     expect([...shop.storage.keys()].filter((name) => name.includes('replay'))).toEqual([]);
     expect(shop.history.succeeded.size).toBe(128);
