@@ -48,7 +48,7 @@ function at(controls: Partial<Controls> = {}): {
   const stdout = new PassThrough();
   stdout.on('data', (chunk: Buffer) => (wrote.stdout += chunk.toString()));
   const streams = { stdin: new PassThrough(), stdout, stderr: new PassThrough() } as unknown as Streams;
-  return { at: { pipeline: 'orders', client, streams }, wrote, asked };
+  return { at: { pipeline: 'orders', client, streams, configured: [] }, wrote, asked };
 }
 
 const held: readonly HeldKey[] = [{ key: '42\u001b[2J', ...order }];

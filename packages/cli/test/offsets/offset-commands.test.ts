@@ -50,7 +50,7 @@ function terminal(typed?: string): { streams: Streams; wrote: { stdout: string; 
 function at(typed?: string, shown: OffsetView = view) {
   const { streams, wrote } = terminal(typed);
   const client = { show: () => Promise.resolve(shown) } as unknown as OffsetClient;
-  return { at: { pipeline: 'orders', client, streams }, wrote };
+  return { at: { pipeline: 'orders', client, streams, configured: [] }, wrote };
 }
 
 describe('offsets show', () => {
@@ -175,7 +175,7 @@ describe('bookmark', () => {
         return Promise.resolve(found.some((one) => one.name === name));
       },
     };
-    return { at: { pipeline: 'orders', client, streams }, asked, wrote };
+    return { at: { pipeline: 'orders', client, streams, configured: [] }, asked, wrote };
   };
 
   test('create prints the position', async () => {
