@@ -1,7 +1,7 @@
 import { getRequestListener } from '@hono/node-server';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { bodyLimit } from 'hono/body-limit';
-import { Hono } from 'hono';
+import { Hono, type MiddlewareHandler } from 'hono';
 import type { Finding, Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
 import { createApi, routeNotFound, errorHandler } from './api/api.js';
@@ -123,13 +123,7 @@ export class AdminApp {
     if (this.hasApi && page !== undefined) app.route('/', pageRoutes(page));
     const rules: AccessRules = { token: token ?? null, waitToken, readOnly };
     app.use('/api/*', guard(rules, this.#log));
-    app.use('/api/*', (context, next) => {
-      const maxSize = /\/(?:replays|rebuilds)$/.test(context.req.path) ? MAX_PLANNED_BYTES : MAX_BODY_BYTES;
-      const onError = (): never => {
-        throw tooLarge(maxSize);
-      };
-      return bodyLimit({ maxSize, onError })(context, next);
-    });
+    app.use('/api/*', limitBody);
     app.use('/api/*', atMostOnce());
     app.use('/api/*', ownerOnly(deps.pipelines));
     app.get('/api/v1/live', async (context) => {
@@ -140,6 +134,14 @@ export class AdminApp {
     return app;
   }
 }
+
+const limitBody: MiddlewareHandler<object, string> = (context, next) => {
+  const maxSize = /\/(?:replays|rebuilds)$/.test(context.req.path) ? MAX_PLANNED_BYTES : MAX_BODY_BYTES;
+  const onError = (): never => {
+    throw tooLarge(maxSize);
+  };
+  return bodyLimit({ maxSize, onError })(context, next);
+};
 
 function tooLarge(limit: number): AdminError {
   return new AdminError(

@@ -22,7 +22,7 @@ class Counts {
 
   constructor(stage: ConsoleStage) {
     this.pipeline = stage.define('counts', {
-      onReplayStart: ({ key }) => (key === undefined ? this.rows.clear() : this.rows.delete(key)),
+      onReplayStart: ({ key }) => this.rows.delete(key ?? expect.fail('All keys were cleared.')),
       handle: async ({ key }, { replayRun }) => {
         const count = this.rows.get(key) ?? 0;
         if (replayRun && key === this.failsAt && count === 1) throw new PermanentError('no such currency');

@@ -156,7 +156,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect((await app.command('rebuild --key b --yes')).code).toBe(0);
     expect(app.handled()).toEqual(['cleared', '4', '5']);
     expect(await problems(app)).toEqual(['KEYS_HALF_REBUILT']);
-    await waitUntil('the owner reports it', () => app.owner.details()?.halfRebuilt === true);
+    await waitUntil('the owner reports it', () => app.owner.details().halfRebuilt === true);
     // The mark holds nothing, and is no hold of an operator that would refuse a rebuild of all keys.
     await app.insert([7], 'a');
     await app.untilHandled(7);

@@ -350,12 +350,6 @@ export const EXEMPTIONS = {
       'If rows were deleted before a replay began, or the table has no rows left, a lost log can keep the replay from finishing.',
     neededBy: ['projections', 'a deletion was under way when a rebuild began, and the log was lost'],
   },
-  releasedWhileRunning: {
-    page: 'docs/guides/replay.md',
-    sentence:
-      'A run that is still going when you release it takes up to a second to notice, and can meanwhile handle an event beside the live pipeline, so stop it first.',
-    neededBy: ['projections', 2417],
-  },
   ranMeanwhile: {
     page: 'docs/reference/failure-handling.md',
     sentence:

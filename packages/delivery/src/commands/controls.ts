@@ -3,6 +3,7 @@ import type { Intervention, InterventionOptions, SkipPlan } from '../session/int
 import { editControls, type Edit } from '../state/change-controls.js';
 import { withHalfRebuilt } from '../state/half-rebuilt.js';
 import {
+  ENDED_REPLAY,
   entryKey,
   halfRebuiltBy,
   NAMED_HANDLERS,
@@ -14,6 +15,7 @@ import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
 import { checkKey, commandOf, withHeld, withoutHeld, type CommandOptions } from './control-limits.js';
 import { planChanged, refusal } from './plans/plan.js';
+import { processOf, replayEnded } from './running-replay.js';
 
 /** The result of an operator command. */
 export interface CommandResult {
@@ -61,6 +63,7 @@ export interface ControlClient {
   /**
    * Resumes a held key. With `replay:<name>` it abandons that replay: its keys resume, its progress is removed, and it no
    * longer keeps rows from being pruned. The keys of a rebuild are then reported as half rebuilt, until they are rebuilt.
+   * A replay that is running is stopped first, and `REPLAY_BUSY` is thrown if that takes too long.
    * `was` is the hold that ended, or null.
    */
   release(key: string, options?: Expected): Promise<CommandResult & { readonly was: HeldKey | null }>;
@@ -159,6 +162,7 @@ export class ControlOperations implements ControlClient {
     { since }: Expected = {},
   ): Promise<CommandResult & { readonly was: HeldKey | null }> {
     await this.#context.identity.check();
+    await this.#stopReplay(key, since);
     let was: HeldKey | null = null;
     const edit: Edit = (read) => {
       was = read.held.find((one) => isSameKey(one.key, key)) ?? null;
@@ -190,6 +194,20 @@ export class ControlOperations implements ControlClient {
     // Any keys that it still holds keep a pin of their own.
     const wasPinned = await this.#releaseReplay(replay, (hadPin) => isWhole && (wasHeld || hadPin));
     return { ...result, was, changed: wasPinned || wasHeld };
+  }
+
+  /** Takes the named holds from a run that is still going, which makes it stop. They go on holding their keys. */
+  async #stopReplay(key: string, since: string | undefined): Promise<void> {
+    const [hold] = key.startsWith('replay:') ? holdsNamed(key, await this.controls()) : [];
+    if (hold === undefined || (await processOf(this.#context, hold.replay)) === undefined) return;
+    await this.#change((read) => {
+      const entries = holdsNamed(key, read).map(({ entry }) => entry);
+      checkSame(entries[0] ?? null, since, 'hold');
+      const taken = new Set(entries);
+      const held = read.held.map((entry) => (taken.has(entry) ? { ...entry, by: ENDED_REPLAY } : entry));
+      return { paused: read.paused, held };
+    });
+    await replayEnded(this.#context, hold.replay);
   }
 
   async retry(key: string, options: Pick<InterventionOptions, 'position'> = {}): Promise<Intervention> {

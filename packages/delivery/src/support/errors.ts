@@ -138,7 +138,7 @@ export type PipelineErrorCode =
   /** A replay with this name is running, or its keys were taken over or released. Wait for it, or choose another name. */
   | 'REPLAY_TAKEN'
   /**
-   * Live handlers of the replayed keys did not end in time, or an operator holds keys. Wait for the slow calls that
+   * Handlers of the replayed keys did not end in time, or an operator holds keys. Wait for the slow calls that
    * `strandline status` lists, or release the keys.
    */
   | 'REPLAY_BUSY'

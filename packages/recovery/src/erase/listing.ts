@@ -132,7 +132,7 @@ export async function* lettersOf(
         for (const key of keys)
           for await (const ofKey of list({ key })) for (const { id } of ofKey) trueKeys.set(id, key);
       }
-      yield [letter, trueKeys?.get(letter.id) ?? letter.event.key];
+      yield [letter, trueKeys.get(letter.id) ?? letter.event.key];
     }
 }
 

@@ -178,6 +178,7 @@ export class LiveHold {
         if (polls > 0) await this.confirm();
         return true;
       }
+      if (polls > 0 && polls % (CHECK / POLL_INTERVAL) === 0) await this.confirm();
       if (polls % WARN.every === WARN.after)
         log.warn(
           {

@@ -233,8 +233,7 @@ export class Application {
     if (
       before.replay === null &&
       !exempt('repeatedSuffix', this.#facts.hasCrashed(before)) &&
-      !exempt('repeatedDeadLetter', isParkedToo) &&
-      !exempt('releasedWhileRunning', this.clearances.released.has(by.process))
+      !exempt('repeatedDeadLetter', isParkedToo)
     )
       this.#facts.broken('a rebuild gives a handled event as new', `${nameOf(row)} in ${by.process.name}`);
   }

@@ -14,8 +14,6 @@ interface Clearance {
  * an unfinished run of its name holds. A replay and a dry run clear nothing.
  */
 export class Clearances {
-  /** The processes that were running when their run was released. */
-  readonly released = new Map<Process, Request['kind']>();
   readonly #facts: Pick<Facts, 'broken'>;
   readonly #byProcess = new Map<Process, Clearance>();
 
@@ -35,12 +33,6 @@ export class Clearances {
   /** The command was refused, so no owner may finish it. */
   revoke(process: Process): void {
     this.#byProcess.delete(process);
-  }
-
-  /** An operator releases the run with this name. */
-  release(name: string): void {
-    for (const [process, { request }] of this.#byProcess)
-      if (request.name === name && !process.isDead) this.released.set(process, request.kind);
   }
 
   check(handler: Request['handler'], key: string, { process, replay }: Caller): void {

@@ -44,7 +44,6 @@ export class HalfRebuilt {
     const entry = `replay:${name}`;
     this.expect();
     this.#name = name;
-    stage.application.clearances.release(name);
     const holds = await stage.holds();
     const held = KEYS.filter((key) => holds.includes(entry) || holds.includes(`${entry}:${key}`));
     const release = stage.application.define('release');
@@ -54,7 +53,6 @@ export class HalfRebuilt {
     if (this.#killsRelease) ends.push(this.#killOnceReleased(name, release.process));
     this.#killsRelease = false;
     await Promise.race(ends);
-    stage.application.clearances.release(name);
     await this.left(name, held);
   }
 

@@ -17,8 +17,6 @@ export interface Facts {
   hasCrashed(owner: Caller): boolean;
   /** Whether the row was a dead letter that no checkpoint covered when the log was lost. */
   isParkedUnsaved(row: Row): boolean;
-  /** Whether the process ran a replay when an operator released that. */
-  isReleasedReplay(process: Process): boolean;
   /** Once a rebuild has been abandoned or its hook has failed, a wrong key is allowed if `check` finds it reported. */
   readonly halfRebuilt: { readonly isPossible: boolean; check(): Promise<void> };
   broken(rule: string, detail: string): void;
@@ -67,10 +65,7 @@ export class Table {
   async exclusively(keys: readonly string[], process: Process, work: () => Promise<void>): Promise<void> {
     for (const other of this.#running) {
       const key = other.keys.find((one) => keys.includes(one));
-      if (key === undefined || other.process.isDead) continue;
-      // The keys of a released rebuild must be reported instead.
-      const isReleased = [other.process, process].some((one) => this.#facts.isReleasedReplay(one));
-      if (!exempt('releasedWhileRunning', isReleased))
+      if (key !== undefined && !other.process.isDead)
         this.damage(key, 'a key has two handlers', `key ${key}, ${other.process.name} and ${process.name}`);
     }
     const call = { keys, process };

@@ -7,7 +7,7 @@ import type { Row } from '../../recovery/database.js';
 import { rowNumberOf } from '../../recovery/events.js';
 import { nameOf, PIPELINE } from '../../recovery/oracle.js';
 import { pointOf, positionOf } from '../../recovery/positions.js';
-import { COMMAND_TIMEOUT, type Process } from '../../recovery/process.js';
+import { COMMAND_TIMEOUT } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
 import { World } from '../../recovery/world.js';
 import type { Bookmark } from '../key-replays.js';
@@ -100,10 +100,6 @@ export class RebuildWorld implements Facts {
 
   hasCrashed({ process, incarnation }: Caller): boolean {
     return this.#owner?.crashed.has(process) === true || incarnation !== this.world.database.incarnation;
-  }
-
-  isReleasedReplay(process: Process): boolean {
-    return this.application.clearances.released.get(process) === 'replay';
   }
 
   isParkedUnsaved(row: Row): boolean {
