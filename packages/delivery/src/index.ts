@@ -190,7 +190,7 @@ export {
   type Records,
 } from './support/progress.js';
 export { Condition, Tasks } from './support/promises.js';
-export { erasedKeyOf, isErasedKey } from './support/erased-key.js';
+export { erasedKeyOf, isErasedKey, keyDigestOf } from './support/erased-key.js';
 export { canonicalKey, isSameKey, printablePrefix, shortKey } from './support/short-key.js';
 export { TopN } from './support/top-n.js';
 export { parkable, parkedError, UNKNOWN_KEY, withError, withFields } from './support/undeliverable.js';

@@ -1,7 +1,9 @@
+import { shortKey } from '@strandline/delivery';
 import { databaseKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { writeFileSync } from 'node:fs';
 import * as strandline from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
+import { planText } from '../../../packages/cli/src/commands/erase/text.js';
 import { PIPELINE } from '../../upgrade/fixtures.js';
 import { ageHistory, deliver, untilExpired } from '../../upgrade/generate/stage.js';
 import { OUTBOX, RecoveryPipeline, untilParked } from '../../upgrade/recovery-pipeline.js';
@@ -45,6 +47,11 @@ function sourceOf({ db: { kind, url } }: RecoveryPipeline, options: object): str
     start: 'now',
     ...options,
   } as never);
+}
+
+function keyedByCustomer(shop: RecoveryPipeline): Options {
+  const key = { column: 'payload', path: ['customer'] };
+  return { name: 'other', source: sourceOf(shop, { outbox: { ...OUTBOX, key } }) };
 }
 
 function problemsOf({ remains }: strandline.EraseReport): string {
@@ -179,7 +186,10 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
         { mayHaveDelivered: ['4'], rebuild: { keys: ['changed'], state: 'unfinished' } },
         { rebuild: { state: 'completed' } },
       ],
-      remains: [{ pipeline: 'other', problem: expect.stringContaining('could not be rebuilt') as string }],
+      remains: ['may still have older events', 'could not be rebuilt'].map((text) => ({
+        pipeline: 'other',
+        problem: expect.stringContaining(text) as string,
+      })),
     });
     expect(shop.cleared.toSorted()).toEqual([AMY, ANN]);
     await using working = other.rebuildable(options());
@@ -330,6 +340,180 @@ describe('on postgres, an erasure', { timeout: 120_000 }, () => {
     );
     await shop.db.run('select lo_unlink(oid) from pg_largeobject_metadata');
     expect((await pipeline.erase({ key: 'pruned-key' })).remains).toEqual([]);
+  });
+
+  test('names a projection whose keys for pruned events are unknown, once for each such loss', async () => {
+    const shop = await emptyOutbox('postgres');
+    const other = new RecoveryPipeline(shop.db, shop.storage);
+    const options = (): Options => ({ name: 'other', source: other.source('id') });
+    const erase = async (hasOther: boolean, dryRun = false): Promise<strandline.EraseReport> => {
+      await using erasing = shop.define();
+      await using beside = other.rebuildable(options());
+      return await erasing.erase({ key: ANN, dryRun, pipelines: hasOther ? [beside] : [] });
+    };
+    for (const id of [1, 2]) {
+      {
+        await using beside = other.define(options());
+        await beside.start();
+        await deliver(shop, { [id]: ANN });
+        await other.untilHandled(id);
+        await shop.db.run('delete from outbox');
+      }
+      await using expiring = other.define(options());
+      await ageHistory(shop);
+      await expiring.start();
+      await expireAll(shop);
+      await expiring.stop();
+      const plan = await erase(true, true);
+      expect(plan).toMatchObject({
+        prunedKeys: [ANN],
+        pipelines: [{ mayLackKeys: true }, { mayLackKeys: false }],
+      });
+      expect(planText(plan)).toMatch(/pipeline other.*\n.*cannot tell whether.*\n.*cannot tell which keys/);
+      expect(planText(plan)).not.toContain('no event reached');
+      // An erasure that does not know the projection cannot name it.
+      expect((await erase(false)).remains).toEqual([]);
+      expect((await erase(true)).remains).toMatchObject([{ pipeline: 'other' }]);
+      expect((await erase(true)).remains).toEqual([]);
+    }
+  });
+
+  test.each([{ key: 'shared' }, {}])(
+    'is complete once an operator has rebuilt an incomplete key with %o',
+    async (keys) => {
+      const shop = await emptyOutbox('postgres');
+      const other = new RecoveryPipeline(shop.db, shop.storage);
+      await using first = shop.define();
+      await using second = other.rebuildable(keyedByCustomer(shop));
+      await Promise.all([first.start(), second.start()]);
+      await order(shop, 1, BOB);
+      await order(shop, 2, ANN);
+      await Promise.all([shop.untilHandled(2), other.untilHandled(2)]);
+      await shop.db.run('delete from outbox where id = 1');
+      const erase = async (key: string): Promise<unknown> =>
+        (await first.erase({ key, pipelines: [second] })).remains;
+      const refused = [
+        {
+          pipeline: 'other',
+          remedy: expect.stringMatching(/rebuild --key shared --allow-incomplete.*This gives up/) as string,
+        },
+      ];
+      expect([await erase(ANN), await erase(ANN)]).toMatchObject([refused, refused]);
+      await (
+        await second.rebuild({ ...keys, allowIncomplete: true })
+      ).finished;
+      expect(await erase(ANN)).toEqual([]);
+      // That rebuild does not count for a later erasure.
+      await order(shop, 3, AMY);
+      await Promise.all([shop.untilHandled(3), other.untilHandled(3)]);
+      expect([await erase(AMY), await erase(AMY)]).toMatchObject([refused, refused]);
+    },
+  );
+
+  test.each(['new', 'late', 'late and expired'])(
+    'without a rebuild is reported by a rebuild of the changed keys, for an event that was %s',
+    async (event) => {
+      const shop = await emptyOutbox('postgres');
+      const other = new RecoveryPipeline(shop.db, shop.storage);
+      await using first = shop.define();
+      await using before = other.rebuildable(keyedByCustomer(shop));
+      await Promise.all([first.start(), before.start()]);
+      await order(shop, 1, BOB);
+      if (event !== 'new') await order(shop, 2, ANN);
+      await Promise.all([shop, other].map((one) => one.untilHandled(event === 'new' ? 1 : 2)));
+      await before.stop();
+      if (event === 'late and expired') {
+        await first.stop();
+        await ageHistory(shop);
+      }
+      await using second = other.rebuildable(keyedByCustomer(shop));
+      await second.start();
+      if (event === 'late and expired') await expireAll(shop);
+      await second.bookmark('deploy');
+      // A rebuild notes only the last event of the key.
+      if (event !== 'new')
+        expect(await (await second.rebuild({ key: 'shared', allowIncomplete: true })).finished).toMatchObject(
+          {
+            events: 2,
+          },
+        );
+      else {
+        await order(shop, 2, ANN);
+        await Promise.all([shop.untilHandled(2), other.untilHandled(2)]);
+      }
+      await using erasing = shop.define();
+      expect(await erasing.erase({ key: ANN })).toMatchObject({ ids: ['2'], remains: [] });
+      const changed = async (): Promise<unknown> =>
+        await (
+          await second.rebuild({ keysChangedSince: { bookmark: 'deploy' } })
+        ).finished;
+      expect(await changed()).toMatchObject({
+        complete: false,
+        omissions: [expect.stringContaining('erased with its key')],
+      });
+      await (
+        await second.rebuild(event === 'late and expired' ? { allowIncomplete: true } : { key: 'shared' })
+      ).finished;
+      expect(await changed()).toMatchObject({ complete: true });
+    },
+  );
+
+  test('leaves its key complete after the retention, until a later event of it is pruned', async () => {
+    const shop = await emptyOutbox('postgres');
+    const incomplete = async (): Promise<unknown> => {
+      await using pipeline = shop.rebuildable();
+      return (await (await pipeline.rebuild({ keys: [ANN, AMY] })).finished).incompleteKeys;
+    };
+    const pruned = async (rows: Record<number, string>): Promise<void> => {
+      await deliver(shop, rows);
+      await shop.db.run('delete from outbox');
+      await expireAll(shop);
+    };
+    await pruned({ 1: ANN, 2: AMY });
+    await deliver(shop, { 3: ANN });
+    await using erasing = shop.rebuildable();
+    expect(await erasing.erase({ keys: [ANN, AMY] })).toMatchObject({ remains: [] });
+    await pruned({ 4: BOB });
+    expect(await incomplete()).toEqual([]);
+    await pruned({ 5: AMY });
+    expect(await incomplete()).toMatchObject([{ key: AMY }]);
+  });
+
+  test('names a short key that another key function gave too, for as long as it is stored', async () => {
+    const shop = await emptyOutbox('postgres');
+    const other = new RecoveryPipeline(shop.db, shop.storage);
+    const source = (): strandline.Pipeline['source'] =>
+      sourceOf(shop, { outbox: { ...OUTBOX, key: (row: { k: string }) => row.k } });
+    await using first = shop.define({ source: source() });
+    await using second = other.define({ name: 'other', source: source() });
+    await Promise.all([first.start(), second.start()]);
+    await order(shop, 1, '42');
+    await Promise.all([shop.untilHandled(1), other.untilHandled(1)]);
+    await second.control.hold('42');
+    await second.stop();
+    for (const _ of ['first', 'repeated'])
+      expect(problemsOf(await first.erase({ key: '42' }))).toContain('Holds');
+    await using releasing = other.define({ name: 'other', source: source() });
+    await releasing.control.release('42');
+    expect((await first.erase({ key: '42' })).remains).toEqual([]);
+  });
+
+  test('by an abbreviation prints the command with the full key', async () => {
+    await using app = await VerifyProject.create(
+      'postgres',
+      servers,
+      'id bigint primary key, k varchar(400), payload text',
+    );
+    const long = 'x'.repeat(300);
+    await app.init();
+    await app.insert([1], long);
+    await app.deliver([2]);
+    const first = await app.command(`erase --key ${shortKey(long)} --yes`);
+    expect(first.code).toBe(5);
+    const again = /Afterwards run `.*?strandline (erase [^`]*)`/.exec(first.stdout)?.[1] ?? '';
+    expect(again).toContain(`--key ${long}`);
+    await app.sql('delete from outbox where id = 1');
+    expect(await app.command(`${again} --yes`)).toMatchObject({ code: 0 });
   });
 
   test('names a pipeline of the config that has other stores, until it has erased the events too', async () => {

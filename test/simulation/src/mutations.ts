@@ -928,8 +928,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a replay from the oldest entry is always complete',
     file: 'recovery/coverage/older-events.js',
-    line: 'const expired = isOrigin ||',
-    becomes: 'const expired = true ||',
+    line: 'const listed = isOrigin ?',
+    becomes: 'const listed = true ?',
   },
   {
     name: 'a replay leaves out a deleted row silently',

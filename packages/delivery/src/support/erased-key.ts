@@ -16,7 +16,7 @@ const [PRIME, INVERSE] = [0x01_00_01_93, 0x35_9c_44_9b];
 /** The text that replaces the key. One that stands in for a missing key reveals nothing, and stays. */
 export function erasedKeyOf(key: string): string {
   if (comparableKey(key) !== key || isErasedKey(key)) return key;
-  const digest = hash('sha256', key).slice(0, 32);
+  const digest = keyDigestOf(key);
   // Each step of the checksum is (state ^ character) * PRIME. About one attempt in ten has a pair that fits.
   const wanted = Math.imul(keyChecksumOf(key), INVERSE);
   for (let attempt = 0; ; attempt += 1) {
@@ -27,6 +27,11 @@ export function erasedKeyOf(key: string): string {
       if (second >= FIRST && second <= LAST) return head + String.fromCharCode(first, second);
     }
   }
+}
+
+/** What a key and its `erasedKeyOf` have in common. It is much cheaper to compute than that. */
+export function keyDigestOf(key: string): string {
+  return isErasedKey(key) ? (key.split(':')[1] ?? '') : hash('sha256', key).slice(0, 32);
 }
 
 export function isErasedKey(key: string): boolean {

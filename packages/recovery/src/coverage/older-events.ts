@@ -55,12 +55,17 @@ export interface OlderEvents {
  */
 export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): Promise<OlderEvents> {
   const { isOrigin, outbox, fromTable, isStrict, keys } = range;
-  const erased = await erasedSince(timeline, range.after, isOrigin || !isStrict ? [] : (keys ?? []));
-  const others = keys && new Set([...keys].filter((key) => !erased.has(key)));
+  const listed = isOrigin ? new Set<string>() : await expiredKeys(timeline, range);
+  const erased = await erasedSince(
+    timeline,
+    range.after,
+    isOrigin || !isStrict ? [] : (keys ?? []),
+    listed !== null,
+  );
   const expired =
-    isOrigin || (erased.size > 0 && others?.size === 0)
+    erased.size > 0 && erased.size === keys?.size
       ? new Set<string>()
-      : await expiredKeys(timeline, { ...range, keys: others });
+      : listed && new Set([...listed].filter((key) => !erased.has(key)));
   const mayHaveExpired = (key: string | undefined): boolean =>
     key === undefined ? expired === null : (expired?.has(key) ?? !erased.has(key));
   const isTableAsked = expired === null || expired.size > 0;

@@ -13,7 +13,7 @@ import { listEvents, type Listing } from './listing.js';
 import { beingRetried, refuseDuringReplay, whenRecorded, whenSettled } from './obstacles.js';
 import { dueKeys, findParts, planOf, requireUnchanged, type Part } from './plan.js';
 import { findReaders } from './readers.js';
-import { rebuild } from './rebuilds.js';
+import { rebuild, withUnknownKeys } from './rebuilds.js';
 import { findRemains } from './remains.js';
 import { remainder, type EraseReport, type Remainder } from './report.js';
 import { sharedErasureMarksOf } from './traces.js';
@@ -38,8 +38,8 @@ import { sharedErasureMarksOf } from './traces.js';
  * 7. Remove each pipeline's horizon, whose tally includes those rows, so that its owner checks the table anew. A
  *    horizon that a crash leaves behind fails its next check, with the same result.
  * 8. Remove the keys from the stores, and unlink the large objects.
- * 9. Rebuild the projections, and note that. Until then, each attempt rebuilds them again.
- * 10. Look for what remains.
+ * 9. Rebuild the projections. Each attempt rebuilds the keys that no rebuild has finished since.
+ * 10. Look for what remains, and drop what step 2 has noted for the keys that are rebuilt or reported.
  *
  * The next attempt lists and removes everything that a crash has left.
  */
@@ -114,7 +114,7 @@ export async function erase(
     async () => {
       try {
         await refuseDuringReplay(context, shown);
-        await saveKeys(listing, shown);
+        await saveKeys(context, listing, shown);
         await mark(context, listing, shown);
         return await remove(context, listing, await check(context, listing));
       } catch (error) {
@@ -191,17 +191,18 @@ async function finish(
   // Only the keys that were shown are rebuilt.
   for (const part of shown) {
     const { projection, reader, stale: keys } = part;
+    remains.push(...withUnknownKeys(part));
+    const named = projection === null ? part : { ...part, unknown: new Set<string>() };
     if (projection === null || keys.length === 0) {
-      after.push(part);
+      after.push(named);
       continue;
     }
     const result = await rebuild(context, part, projection);
     const rebuilt = new Set(result.rebuilt);
     remains.push(...result.remains);
     rebuilds.set(reader.pipeline, { keys, state: result.remains.length === 0 ? 'completed' : 'unfinished' });
-    after.push({ ...part, stale: keys.filter((one) => !rebuilt.has(one)) });
+    after.push({ ...named, stale: keys.filter((one) => !rebuilt.has(one)) });
   }
-  if (rebuilds.size > 0) await saveKeys(listing, after);
   for (const part of parts) {
     const planned = new Set(rebuilds.get(part.reader.pipeline)?.keys);
     if (dueKeys(part).some((one) => !planned.has(one)))
@@ -213,6 +214,8 @@ async function finish(
         ),
       );
   }
+  remains.push(...(await findRemains(context, listing, parts, left)));
+  if (shown.some(({ projection }) => projection !== null)) await saveKeys(context, listing, after);
   return {
     ...plan,
     pipelines: plan.pipelines.map((one) => ({ ...one, rebuild: rebuilds.get(one.name) ?? null })),
@@ -221,7 +224,7 @@ async function finish(
       ...erasure.statements([...left]),
       ...remainingCopies.flatMap(({ statements }) => statements),
     ],
-    remains: [...remains, ...(await findRemains(context, listing, parts, left))],
+    remains,
   };
 }
 

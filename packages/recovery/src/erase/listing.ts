@@ -8,6 +8,7 @@ import {
 } from '@strandline/core';
 import { matchByKey, pages, parkable } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
+import { sinceErasure } from '../history/erased-keys.js';
 import { expiredAmong } from '../history/expired-keys.js';
 import { HistoryNotes } from '../history/notes.js';
 import { recordsOfId } from '../history/row-matcher.js';
@@ -34,6 +35,8 @@ export interface Listing {
   readonly earlier: ReadonlyMap<string, ErasedKey>;
   /** The keys that may have had events of which no trace is left. */
   readonly pruned: ReadonlySet<string>;
+  /** Those of them for which no earlier erasure has covered these events. */
+  readonly newlyPruned: ReadonlySet<string>;
   /** The pipelines as they were before the list was made. Each had recorded the keys' events up to its offset. */
   readonly readers: readonly [...Reader[], Reader];
   readonly erasure: RowErasure;
@@ -78,7 +81,8 @@ export async function listEvents(
     );
   await requireOtherEvents(context, own, taken);
   const earlier = await own.erasedKeys.read(wanted);
-  const expired = await expiredAmong({ lists, store, pipeline: config.name }, wanted);
+  const names = [...wanted, ...[...earlier].map(([key, record]) => sinceErasure(key, record))];
+  const expired = await expiredAmong({ lists, store, pipeline: config.name }, new Set(names));
   const keys = new Map([...wanted].map((key) => [key, new Set<string>()]));
   const ids = new Set<string>();
   const formerly = [...earlier].flatMap(([key, record]) => record.ids.map((id) => ({ key, id })));
@@ -89,8 +93,26 @@ export async function listEvents(
   for (const [key, { size }] of keys)
     if (size === 0 && !earlier.has(key) && expired?.has(key) !== true) keys.delete(key);
   const { hasDeletedRows } = await HistoryNotes.read(lists, config.name);
-  const pruned = new Set(hasDeletedRows ? (expired ?? keys.keys()) : []);
-  return { keys, ids, rows, records, taken: new Set(taken.keys()), earlier, pruned, readers, erasure };
+  const [pruned, newlyPruned] = [new Set<string>(), new Set<string>()];
+  for (const [key, { size }] of keys) {
+    // The owner notices a deleted row only after a while. An expired key without any row shows one too.
+    if (expired === null ? !hasDeletedRows : !expired.has(key) || (!hasDeletedRows && size > 0)) continue;
+    pruned.add(key);
+    const record = earlier.get(key);
+    if (!record?.through || expired?.has(sinceErasure(key, record)) === true) newlyPruned.add(key);
+  }
+  return {
+    keys,
+    ids,
+    rows,
+    records,
+    taken: new Set(taken.keys()),
+    earlier,
+    pruned,
+    newlyPruned,
+    readers,
+    erasure,
+  };
 }
 
 /**

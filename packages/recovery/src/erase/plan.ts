@@ -34,6 +34,7 @@ export function planOf(listing: Listing, wanted: ReadonlySet<string>, parts: rea
   return {
     keys: [...keys].map(([key, { size }]) => ({ key, events: size })),
     unknownKeys: [...wanted].filter((key) => !keys.has(key)),
+    prunedKeys: [...listing.pruned],
     ids: [...ids],
     pipelines: parts.map((part) => ({
       name: part.reader.pipeline,
@@ -42,6 +43,7 @@ export function planOf(listing: Listing, wanted: ReadonlySet<string>, parts: rea
       delivered: part.delivered,
       mayHaveDelivered: part.mayHaveDelivered,
       keys: [...part.keys.keys()],
+      mayLackKeys: part.unknown.size > 0,
       rebuild: dueKeys(part).length === 0 ? null : { keys: dueKeys(part), state: 'planned' },
     })),
     rows: rows.size,

@@ -130,7 +130,7 @@ async function readerOf(
       pipeline === config.name || (keys === configured && config.source.keyMapping?.isComputed !== true),
     keysChangedAt: notes.keysChangedAt,
     ledger: notes.all,
-    erasedKeys: new ErasedKeys(lists, pipeline, notes.keysChangedAt),
+    erasedKeys: new ErasedKeys(lists, pipeline, notes),
     idOf: (id) => idFor(identity, own.identity, id),
     ownIdOf: (id) => idFor(own.identity, identity, id),
   };

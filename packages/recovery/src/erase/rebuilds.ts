@@ -1,4 +1,4 @@
-import { advise, readThrown, remedyOf, StrandlineError, type RemedyLike } from '@strandline/core';
+import { advise, givingUp, readThrown, remedyOf, StrandlineError, type RemedyLike } from '@strandline/core';
 import { parkable, problemOf } from '@strandline/delivery';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { replayCommand } from '../replay/request/command.js';
@@ -21,6 +21,8 @@ export interface GivenKeys {
   readonly keys: ReadonlyMap<string, ReadonlySet<string>>;
   /** Those that have not been rebuilt since their events were erased, or whose events are erased only now. */
   readonly stale: readonly string[];
+  /** The listed keys that may have had events whose keys in this pipeline are unknown, unless an earlier erasure has said so. */
+  readonly unknown: ReadonlySet<string>;
   /** Null unless the pipeline may have `onReplayStart`. */
   readonly projection: Projection | null;
 }
@@ -34,13 +36,19 @@ export async function givenKeys(context: EraseContext, listing: Listing, traces:
   if (projection !== null && !reader.hasSameKeys)
     for await (const [id, key] of keysOfRows(context, projection, reader, unrecorded)) byId.set(id, [key]);
   const [keys, changed] = [new Map<string, Set<string>>(), new Set<string>()];
+  const [unknown, unsure] = [new Set<string>(), new Set([...traces.mayHaveDelivered, ...unmarked])];
   const add = (key: string, listed: string): void => {
     if (isRealKey(key)) keys.set(key, (keys.get(key) ?? new Set<string>()).add(listed));
   };
   for (const [listed, ids] of listing.keys) {
     const earlier = listing.earlier.get(listed);
     const known = new Set(earlier?.ids);
-    if (reader.hasSameKeys) add(listed, listed);
+    if (reader.hasSameKeys || earlier?.sameIn.includes(reader.pipeline) === true) add(listed, listed);
+    const lacksKeys =
+      listing.newlyPruned.has(listed) ||
+      earlier?.unknownIn.includes(reader.pipeline) === true ||
+      [...ids].some((id) => unsure.has(id) && !known.has(id) && !byId.has(id));
+    if (lacksKeys && !reader.hasSameKeys) unknown.add(listed);
     for (const { pipeline, key } of earlier?.toRebuild ?? [])
       if (pipeline === reader.pipeline) add(key, listed);
     for (const id of ids)
@@ -51,7 +59,22 @@ export async function givenKeys(context: EraseContext, listing: Listing, traces:
   }
   const records = await reader.erasedKeys.read(keys.keys());
   const stale = [...keys.keys()].filter((key) => changed.has(key) || records.get(key)?.isRebuilt !== true);
-  return { reader, keys, stale, projection };
+  return { reader, keys, stale, unknown, projection };
+}
+
+/**
+ * Names a projection whose keys for some events are unknown. Nothing can show that an operator has corrected it, so it
+ * is named until one erasure has run to its end.
+ */
+export function withUnknownKeys({ reader, unknown, projection }: GivenKeys): Remainder[] {
+  if (projection === null || unknown.size === 0) return [];
+  return [
+    remainder(
+      reader.pipeline,
+      'The projection may still have older events of the keys. Their rows and entries are gone, so nothing shows which keys it gave them.',
+      'Remove their data from the projection by hand. The next erasure cannot check that, and takes it as done.',
+    ),
+  ];
 }
 
 /** Resolves with the keys that are rebuilt, and with the reasons for the others. A refusal or failure does not reject. */
@@ -72,7 +95,10 @@ export async function rebuild(
       return { rebuilt: [], remains: [unfinished(keys.length, 'The rebuild was interrupted.', '')] };
     const left = new Set(incompleteKeys.map(({ key }) => key));
     const line = { mode: 'rebuild', name: `${pipeline}-replay`, handlerName: '', keys: [...left] } as const;
-    const remedy = advise`${replayCommand(line, pipeline)} gives the reason for each key.`;
+    const remedy = givingUp(
+      advise`${replayCommand(line, pipeline)} gives the reason for each key. If events are gone for good, run ${replayCommand({ ...line, allowIncomplete: true }, pipeline)}.`,
+      'the effects that the missing events have had on those keys',
+    );
     return {
       rebuilt: keys.filter((key) => !left.has(key)),
       remains: incompleteKeys.slice(0, 1).map(({ reason }) => unfinished(left.size, reason, remedy)),

@@ -12,6 +12,8 @@ export interface ErasedPipeline {
   readonly mayHaveDelivered: readonly string[];
   /** The keys that it gave the events, as far as they are known. */
   readonly keys: readonly string[];
+  /** Whether it may have given some events further keys, which nothing shows any more. Those cannot be rebuilt. */
+  readonly mayLackKeys: boolean;
   /** Null unless it has `onReplayStart`, is the erasing pipeline or among `pipelines`, and has keys that are not rebuilt yet. */
   readonly rebuild: ClosingRebuild | null;
 }
@@ -34,6 +36,8 @@ export interface EraseReport {
   readonly keys: readonly { readonly key: string; readonly events: number }[];
   /** The keys of which nothing is known, as when one is mistyped. */
   readonly unknownKeys: readonly string[];
+  /** The keys that may have had further events, which have expired and whose rows are gone. Any pipeline may have delivered those. */
+  readonly prunedKeys: readonly string[];
   /** The ids of the events, including those that an earlier erasure of these keys has listed. */
   readonly ids: readonly string[];
   readonly pipelines: readonly ErasedPipeline[];

@@ -1,5 +1,5 @@
 import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader, RememberedId } from '@strandline/core';
-import { discardedAmong, parkable, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { discardedAmong, isErasedKey, parkable, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
 import { recordedRows } from './recorded-rows.js';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import {
@@ -17,6 +17,7 @@ import { gapName, HistoryNotes } from './notes.js';
 import { RowMatcher } from './row-matcher.js';
 import { sequenceOf } from './sequence.js';
 import { entriesOfSegment } from './spans.js';
+import { ErasedKeys, sinceErasure } from './erased-keys.js';
 import { withoutErased } from './erasure-marks.js';
 
 /**
@@ -99,7 +100,8 @@ export class ExpiredKeysWriter {
       const found = await this.#presentKeys(remembered, notes);
       this.#maySeed = !found.includes(null);
       if (!this.#maySeed) return null;
-      keys.push(...found.filter((key) => key !== null));
+      const present = found.filter((key) => key !== null);
+      keys.push(...present, ...(await this.#sinceErasures(present, [], notes)));
       if (keys.length >= SEED_PAGE) note = await flush();
     }
     return flush();
@@ -120,7 +122,38 @@ export class ExpiredKeysWriter {
     return [
       ...entries.flatMap(({ key }) => (key === UNKNOWN_KEY ? [] : key)),
       ...present.map((key) => key ?? UNKNOWN_KEY),
+      ...(await this.#sinceErasures(
+        present.filter((key) => key !== null),
+        entries,
+        notes,
+      )),
     ];
+  }
+
+  /**
+   * `sinceErasure` for those keys that were erased, and now lose a later event.
+   *
+   * @param keys of events that are not erased
+   * @param entries may be erased, because such an entry keeps its key while its row exists
+   */
+  async #sinceErasures(
+    keys: readonly string[],
+    entries: readonly HistoryEntry[],
+    notes: HistoryNotes,
+  ): Promise<readonly string[]> {
+    const { lists, store, pipeline } = this.#options;
+    const withKeys = entries.filter(({ key }) => !isErasedKey(key));
+    const records = await new ErasedKeys(lists, pipeline, notes).read(
+      new Set([...keys, ...withKeys.map(({ key }) => key)]),
+    );
+    if (records.size === 0) return [];
+    const later = await withoutErased(
+      store,
+      pipeline,
+      withKeys.filter(({ key }) => records.has(key)),
+    );
+    const losing = new Set([...keys, ...later.map(({ key }) => key)]);
+    return [...records].flatMap(([key, record]) => (losing.has(key) ? sinceErasure(key, record) : []));
   }
 
   /**

@@ -1,11 +1,12 @@
 import type { LogReader, LogStart, Position } from '@strandline/core';
-import { isErasedKey, isLogPosition, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
+import { isErasedKey, isLogPosition, keyDigestOf, repairOf, UNKNOWN_KEY } from '@strandline/delivery';
 import { LATE_AFTER } from '../history/late-keys.js';
 import { Restorer } from '../history/restore.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { uncheckedAmong } from '../coverage/coverage.js';
 import { stretchesOf, type Range } from '../coverage/divide.js';
+import { erasedKeysOf } from '../coverage/erased-keys.js';
 import { withCorrections } from '../replay/reading/corrected-log.js';
 import { gapError, type Omissions } from '../replay/report/incomplete.js';
 import { readThrough } from '../replay/reading/log-slice.js';
@@ -14,6 +15,9 @@ import { isReleased, keepLog, skippingTo } from '../replay/reading/released-log.
 import { timelinePosition } from '../replay/reading/replay-start.js';
 import type { Backlog } from './backlog.js';
 import { keysHandledLate } from './handled-late.js';
+
+const ERASED =
+  'An event that was handled since then has been erased with its key, so that key may be left out. Rebuild the keys that the erasure has listed for this pipeline, or take all keys.';
 
 /** A point in the commits, and the earlier events that were not handled by then. */
 export interface ChangePoint {
@@ -24,8 +28,33 @@ export interface ChangePoint {
 /**
  * Yields the key of each event that may have been handled after a point, in pages, some more than once. It needs no outbox rows.
  * Filtered events count, because the filter may be what was wrong.
+ *
+ * The entry of an erased event has only a digest. If its key has been rebuilt since, that event has no effect left.
+ * Otherwise a rebuild needs the key, and is incomplete unless the key has had another event since the point.
+ *
+ * @param isLive false for another handler, whose projection no erasure rebuilds
  */
 export async function* changedKeys(
+  timeline: Timeline,
+  point: ChangePoint,
+  omissions: Omissions,
+  isLive: boolean,
+): AsyncGenerator<readonly string[]> {
+  const [keys, digests] = [new Set<string>(), new Set<string>()];
+  for await (const page of keysAndDigests(timeline, point, omissions)) {
+    for (const key of page) (isErasedKey(key) ? digests : keys).add(key);
+    yield page.filter((key) => !digests.has(key));
+  }
+  if (omissions.mode !== 'rebuild') return;
+  const records = await erasedKeysOf(timeline).read(isLive ? digests : []);
+  const lacking = new Set(
+    [...digests].filter((one) => records.get(one)?.isRebuilt !== true).map(keyDigestOf),
+  );
+  if (lacking.size > 0) for (const key of keys) lacking.delete(keyDigestOf(key));
+  if (lacking.size > 0 && !omissions.sentences.includes(ERASED)) omissions.sentences.push(ERASED);
+}
+
+async function* keysAndDigests(
   timeline: Timeline,
   point: ChangePoint,
   omissions: Omissions,
@@ -46,6 +75,7 @@ export async function* changedKeys(
   const late = await keysHandledLate(timeline, at);
   // A noted backlog has the keys that the doubts are about.
   if (since !== null || notedAt === undefined) omissions.sentences.push(...late.doubts);
+  if (late.lacksErased && omissions.mode === 'rebuild') omissions.sentences.push(ERASED);
   yield* withKeyless(timeline, [...keys, ...late.keys]);
 }
 
@@ -151,7 +181,6 @@ async function* inLog(
   opening.signal.throwIfAborted();
 }
 
-/** An entry with the digest of a key is that of an erased event, and the erasure has rebuilt the key. */
 function withoutUnknown(events: readonly { readonly key: string }[]): string[] {
-  return events.map(({ key }) => key).filter((key) => key !== UNKNOWN_KEY && !isErasedKey(key));
+  return events.map(({ key }) => key).filter((key) => key !== UNKNOWN_KEY);
 }

@@ -1,4 +1,5 @@
 import { referenceOf, rowPages } from '@strandline/delivery';
+import { erasedKeysOf } from '../coverage/erased-keys.js';
 import { LATE_AFTER, lateIds, notedSince } from '../history/late-keys.js';
 import { listsOf } from '../history/notes.js';
 import type { Timeline } from '../history/timeline.js';
@@ -9,11 +10,18 @@ const NOT_NOTED = `An earlier release has run since that time. It did not record
 const EXPIRED = `That time is past history.retention, so keys whose earlier events were still waiting then may be left out. ${ADVICE}`;
 const NO_KEY = `An event was handled since that time whose key is unknown, because its entry has expired and its row is gone. ${ADVICE}`;
 
-/** The keys of the events that were handled late, at a time or after it. `doubts` says why keys may be missing. */
+/**
+ * The keys of the events that were handled late, at a time or after it. `doubts` says why keys may be missing.
+ * `lacksErased` is set if such an event is erased, has left no digest of its key, and the key may not be rebuilt.
+ */
 export async function keysHandledLate(
   timeline: Timeline,
   since: number,
-): Promise<{ readonly keys: ReadonlySet<string>; readonly doubts: readonly string[] }> {
+): Promise<{
+  readonly keys: ReadonlySet<string>;
+  readonly doubts: readonly string[];
+  readonly lacksErased: boolean;
+}> {
   const { name, history, source, opening } = timeline.request;
   const [ledger, state] = await Promise.all([
     Ledger.read(listsOf(timeline.request), name),
@@ -35,8 +43,7 @@ export async function keysHandledLate(
       if (entries.length === 0) expired.add(id);
     }
   }
-  if (expired.size === 0) return { keys, doubts };
-  // The erasure of an event has rebuilt its key, so its missing row leaves no doubt.
+  if (expired.size === 0) return { keys, doubts, lacksErased: false };
   const erased = new Set((await history.store.erased(name, [...expired])).map(({ id }) => id));
   // A key can stay parked for longer than the history keeps its entry.
   const outbox = await source.outbox(opening);
@@ -45,9 +52,14 @@ export async function keysHandledLate(
     const rows: (string | undefined)[] = [];
     for await (const [page] of rowPages(outbox, references)) rows.push(...page.map((row) => row?.key));
     for (const key of rows) if (key !== undefined) keys.add(key);
-    if (references.some(({ id }, index) => rows[index] === undefined && !erased.has(id))) doubts.push(NO_KEY);
+    const gone = references.filter((_, index) => rows[index] === undefined);
+    if (gone.some(({ id }) => !erased.has(id))) doubts.push(NO_KEY);
+    return {
+      keys,
+      doubts,
+      lacksErased: gone.some(({ id }) => erased.has(id)) && erasedKeysOf(timeline).mayBeStale,
+    };
   } finally {
     await outbox?.close();
   }
-  return { keys, doubts };
 }

@@ -15,7 +15,7 @@ import { isEvent, referencesAt } from '../replay/reading/range-start.js';
 import { openPinned, refuseDuringRepair } from '../replay/reading/recorded-log.js';
 import { timelinePosition } from '../replay/reading/replay-start.js';
 import { coverage, type Omission } from '../coverage/coverage.js';
-import { erasedAmong } from '../coverage/erased-keys.js';
+import { erasedAmong, erasedKeysOf } from '../coverage/erased-keys.js';
 import { judgeOlderEvents } from '../coverage/older-events.js';
 import type { PlanSettings } from './plan.js';
 
@@ -99,6 +99,11 @@ export class KeyRanges {
   /** Those of the keys that have had events erased. */
   erasedAmong(keys: readonly string[]): Promise<ReadonlySet<string>> {
     return erasedAmong(this.#timeline, keys);
+  }
+
+  /** Notes that the erased events among those of these keys have left the live projection. */
+  setRebuilt(keys: ReadonlySet<string>): Promise<void> {
+    return erasedKeysOf(this.#timeline).setRebuilt(keys);
   }
 
   /** Why the key is incomplete, as far as that is known before its range is opened. */

@@ -2,7 +2,7 @@ import type { Offset, Position, OperationCheckpoints } from '@strandline/core';
 import { checkpointsOf, PipelineError } from '@strandline/delivery';
 import { v7 as uuidv7 } from 'uuid';
 import { pinWhileUnfinished } from '../history/pin.js';
-import { unmarkRebuilt } from '../replay/holds/half-rebuilt.js';
+import { rebuildsLive, unmarkRebuilt } from '../replay/holds/half-rebuilt.js';
 import { forgetOffset, taken } from '../replay/reading/open-replay.js';
 import type { ReplayPlan } from '../replay/request/plan.js';
 import { storedMode, withRange } from '../replay/request/range.js';
@@ -210,6 +210,7 @@ export class KeyUnits implements Units {
     if (finished.size === 0) return;
     await hold?.confirm();
     await unmarkRebuilt(config, request, (key) => key !== null && finished.has(key));
+    if (rebuildsLive(request)) await this.#options.ranges.setRebuilt(finished);
   }
 
   readonly #claim: KeyGroupOptions['claim'] = async ({ watermark, identity }, until) => {

@@ -106,7 +106,8 @@ async function listKeys(
     omissions.sentences.push(...plan.omissions);
     return [...new Set([...(plan.keys ?? []), ...plan.leftOut.map(({ key }) => key)])];
   }
-  const pages = 'since' in keys ? changedKeys(timeline, await point(keys.since), omissions) : [keys];
+  const pages =
+    'since' in keys ? changedKeys(timeline, await point(keys.since), omissions, request.isLive) : [keys];
   const distinct = new Set<string>();
   for await (const page of pages) {
     for (const key of page) distinct.add(key);

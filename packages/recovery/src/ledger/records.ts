@@ -416,15 +416,30 @@ const erasedKey = z.object({
    * has only shared some events with an erased key of another pipeline.
    */
   through: offset.nullable(),
+  /** When the events up to `through` were listed, in Unix milliseconds. */
+  at: number,
   /** A rebuild has cleared the key since its events were last erased. */
   isRebuilt: z.boolean(),
+  /** The `rebuilds` of `ERASED_KEYS` when this was written. If there are more by now, the key is rebuilt too. */
+  rebuilds: number,
   /** What the next erasure of the key has to confirm: the ids of its events, and their `RowErasure.copies`. */
   ids: texts,
   copies: texts,
   lacksRows: z.boolean(),
   /** The other keys that pipelines gave these events, until they are rebuilt. The histories have only their digests. */
   toRebuild: z.array(z.object({ pipeline: text, key: text })),
+  /** The pipelines with another mapping that gave these events the same key. */
+  sameIn: texts,
+  /** The pipelines that may have given some events keys that nothing shows any more, until an erasure has named them. */
+  unknownIn: texts,
 });
-/** By a digest of the key, one page with one item. It has no note, so that it costs no reader of the notes. `erase`, 0.8.0. */
+/**
+ * Exists if the pipeline has any `ERASED_KEY`. It counts the rebuilds of all keys since then. `mayBeStale` is false only
+ * if every key that has lost events has been rebuilt. `erase` and a rebuild, 0.8.0.
+ */
+export const ERASED_KEYS = kind('erased keys', {
+  note: json(z.object({ rebuilds: number, mayBeStale: z.boolean() })),
+});
+/** By a digest of the key, one page with one item. It has no note, so that it costs no reader of the notes. `erase` and a rebuild, 0.8.0. */
 export const ERASED_KEY = kind('erased key:', { item: json(erasedKey) });
 export type ErasedKey = Frozen<z.infer<typeof erasedKey>>;

@@ -1,9 +1,11 @@
 import { warning } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { loadAnyOffset, PipelineError, type AnyHandler } from '@strandline/delivery';
+import { ErasedKeys } from '../history/erased-keys.js';
+import { listsOf } from '../history/notes.js';
 import { unpin } from '../history/pin.js';
 import { Handover } from './handover/handover.js';
-import { unmarkRebuilt } from './holds/half-rebuilt.js';
+import { rebuildsLive, unmarkRebuilt } from './holds/half-rebuilt.js';
 import type { LiveHold } from './holds/live-hold.js';
 import { forgetOffset } from './reading/open-replay.js';
 import type { OpenedWork } from './work/open-work.js';
@@ -128,6 +130,12 @@ class SingleUnit implements Units, Unit {
     // An operator may have released the keys since the last check, so that live events came between the replayed ones.
     await this.hold?.confirm();
     await unmarkRebuilt(config, request, (key) => key === (request.filter.key ?? key));
+    if (rebuildsLive(request)) {
+      const { key } = request.filter;
+      await (
+        await ErasedKeys.open(listsOf(config), config.name)
+      ).setRebuilt(key === undefined ? 'all' : [key]);
+    }
     this.isDone = true;
   }
 

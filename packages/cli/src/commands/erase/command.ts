@@ -64,7 +64,13 @@ async function erase(
   { streams, configured }: CommandContext<unknown>,
 ): Promise<ExitCode> {
   const dryRun = options.dryRun === true;
-  const keys = (await namedKeys(pipeline, options)) ?? [];
+  const abbreviations: string[] = [];
+  const resolveKey: Pipeline['resolveKey'] = async (text, search) => {
+    const key = await pipeline.resolveKey(text, search);
+    if (key !== text) abbreviations.push(text);
+    return key;
+  };
+  const keys = (await namedKeys({ resolveKey }, options)) ?? [];
   if (keys.length === 0)
     throw new CliError('CLI_FILE', 'The list of keys is empty.', 'Check the command that wrote the file.');
   // Without a question, the plan is part of the result. JSON has it anyway.
@@ -84,7 +90,7 @@ async function erase(
     streams.stdout,
     options.json === true
       ? json({ pipeline: pipeline.name, dryRun, ...report })
-      : resultText(report, pipeline.name, dryRun),
+      : resultText(report, pipeline.name, { dryRun, isAbbreviated: abbreviations.length > 0 }),
   );
   if (report.keys.length === 0) return exitCodes.fault;
   return report.remains.length + report.unknownKeys.length > 0 ? exitCodes.unknown : exitCodes.stopped;

@@ -1,4 +1,4 @@
-import { pasteable } from '@strandline/core/remedy';
+import { pasteable, strandline } from '@strandline/core/remedy';
 import { shortKey, type ErasedPipeline, type EraseReport } from '@strandline/pipeline';
 import { amount, printable, printableLines, visible } from '../../output/text.js';
 
@@ -10,37 +10,47 @@ export function withInvocation(report: EraseReport): EraseReport {
   return { ...report, remains: report.remains.map((one) => pasteable(one, one.pipeline ?? undefined)) };
 }
 
-export function planText({ keys, unknownKeys, ids, rows, largeObjects, pipelines }: EraseReport): string {
+export function planText({
+  keys,
+  unknownKeys,
+  prunedKeys,
+  ids,
+  rows,
+  largeObjects,
+  pipelines,
+}: EraseReport): string {
+  const pruned = new Set(prunedKeys);
   const more = ids.length > SHOWN_IDS ? `, and ${String(ids.length - SHOWN_IDS)} more` : '';
   const objects = largeObjects === 0 ? '' : `, ${amount(largeObjects, 'large object')}`;
   const lines = [
     `${amount(ids.length, 'event')}${ids.length === 0 ? '' : ':'} ${printable(ids.slice(0, SHOWN_IDS).join(', '))}${more}`.trimEnd(),
-    ...keys.map(({ key, events }) => `key ${keyText(key)}: ${amount(events, 'event')}`),
+    ...keys.map(
+      ({ key, events }) =>
+        `key ${keyText(key)}: ${amount(events, 'event')}${pruned.has(key) ? ', and perhaps older ones that were pruned' : ''}`,
+    ),
     ...unknownKeys.map((key) => `key ${keyText(key)}: unknown, and left out`),
     `outbox: ${amount(rows, 'row')}${objects}`,
-    ...pipelines.flatMap(pipelineLines),
+    ...pipelines.flatMap((one) => pipelineLines(one, pruned.size > 0)),
   ];
   return `${lines.join('\n  ')}\n`;
 }
 
-function pipelineLines({
-  name,
-  entries,
-  deadLetters,
-  delivered,
-  mayHaveDelivered,
-  rebuild,
-}: ErasedPipeline): string[] {
+function pipelineLines(
+  { name, entries, deadLetters, delivered, mayHaveDelivered, mayLackKeys, rebuild }: ErasedPipeline,
+  hasPruned: boolean,
+): string[] {
   const [sure, unsure] = [delivered.length, mayHaveDelivered.length];
   const deliveries = [
     ...(sure === 0 ? [] : [`delivered ${amount(sure, 'event')}, so its destination has copies`]),
     ...(unsure === 0 ? [] : [`cannot tell whether ${amount(unsure, 'event')} reached its destination`]),
+    ...(hasPruned ? ['cannot tell whether pruned events reached its destination'] : []),
   ];
   return [
     `pipeline ${name}: ${String(entries)} in the history, ${amount(deadLetters, 'dead letter')}`,
     ...(deliveries.length === 0 ? ['no event reached its destination'] : deliveries).map(
       (line) => `  ${line}`,
     ),
+    ...(mayLackKeys ? ['  cannot tell which keys it gave the older events'] : []),
     ...(rebuild === null
       ? []
       : [
@@ -55,7 +65,11 @@ export function question({ ids, keys }: EraseReport): string {
   return `Erase ${amount(ids.length, 'event')} of ${whose}? This cannot be undone.`;
 }
 
-export function resultText(report: EraseReport, pipeline: string, dryRun: boolean): string {
+export function resultText(
+  report: EraseReport,
+  pipeline: string,
+  { dryRun, isAbbreviated }: { readonly dryRun: boolean; readonly isAbbreviated: boolean },
+): string {
   const { keys, unknownKeys, ids, pipelines, remains, statements } = report;
   const where = `no event in the outbox, the history or the dead letters of the pipeline ${pipeline}`;
   if (keys.length === 0)
@@ -84,9 +98,17 @@ export function resultText(report: EraseReport, pipeline: string, dryRun: boolea
       : ['Run as a privileged user, in this order:', ...statements.map((one) => `  ${one}`)]),
     ...(remains.length === 0
       ? []
-      : ['Afterwards run this command again, which continues and confirms the erasure.']),
+      : [
+          `Afterwards run ${isAbbreviated ? withFullKeys(report, pipeline) : 'this command again'}, which continues and confirms the erasure.`,
+        ]),
   ];
   return `${lines.join('\n')}\n`;
+}
+
+/** An erased key is no longer stored, so nothing could expand its abbreviation a second time. */
+function withFullKeys({ keys }: EraseReport, pipeline: string): string {
+  const flags = keys.flatMap(({ key }) => (key.startsWith('-') ? `--key=${key}` : ['--key', key]));
+  return pasteable(strandline('erase', ...flags), pipeline).remedy;
 }
 
 function keyText(key: string): string {

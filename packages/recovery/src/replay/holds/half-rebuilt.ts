@@ -14,6 +14,11 @@ function handlerOf({ isLive, handlerName }: ReplayRequest): string | null | unde
   return isLive ? null : handlerName === '' ? undefined : handlerName;
 }
 
+/** Whether the run replaces the live projection of its keys, which then has no erased event. */
+export function rebuildsLive({ mode, isLive, dryRun }: ReplayRequest): boolean {
+  return mode === 'rebuild' && isLive && !dryRun;
+}
+
 /** @param key undefined for all keys */
 export async function markHalfRebuilt(
   { name, offsets }: Config,
