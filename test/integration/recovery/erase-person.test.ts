@@ -444,9 +444,7 @@ describe('on postgres, an erasure', { timeout: 120_000 }, () => {
       await using erasing = shop.define();
       expect(await erasing.erase({ key: ANN })).toMatchObject({ ids: ['2'], remains: [] });
       const changed = async (): Promise<unknown> =>
-        await (
-          await second.rebuild({ keysChangedSince: { bookmark: 'deploy' } })
-        ).finished;
+        (await second.rebuild({ keysChangedSince: { bookmark: 'deploy' } })).finished;
       expect(await changed()).toMatchObject({
         complete: false,
         omissions: [expect.stringContaining('erased with its key')],
