@@ -52,6 +52,7 @@ const BUILDERS = new Map<string | undefined, (given: string[]) => string[]>([
   // Their options vary, and their own tests give them to the parser.
   ['replayCommand', () => ['rebuild']],
   ['rebuildCommand', () => ['rebuild']],
+  ['eraseCommand', () => ['erase', '--key', VALUE]],
   ['setOffset', (given) => ['offsets', 'set', ...given]],
 ]);
 

@@ -19,7 +19,7 @@ const HELP = `
 Lists the events that the keys have now, and shows that plan with the pipelines that have delivered them. It records the
 events as given up in every pipeline of the outbox, and deletes their outbox rows, dead letters, stored payloads and keys.
 If the user may not delete rows, it prints the statements. It ends by rebuilding the events' keys in each pipeline of the
-config that has onReplayStart. Later events are delivered. It reads each table once, and is safe to run again.
+config that supports rebuilds. Later events are delivered. It reads each table once, and is safe to run again.
 
 Copies remain at your other destinations, and in the database's log and backups.
 

@@ -99,14 +99,14 @@ export function resultText(
     ...(remains.length === 0
       ? []
       : [
-          `Afterwards run ${isAbbreviated ? withFullKeys(report, pipeline) : 'this command again'}, which continues and confirms the erasure.`,
+          `Afterwards run ${isAbbreviated ? eraseCommand(report, pipeline) : 'this command again'}, which continues and confirms the erasure.`,
         ]),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-/** An erased key is no longer stored, so nothing could expand its abbreviation a second time. */
-function withFullKeys({ keys }: EraseReport, pipeline: string): string {
+/** It has the full keys. An erased key is no longer stored, so nothing could expand its abbreviation a second time. */
+function eraseCommand({ keys }: EraseReport, pipeline: string): string {
   const flags = keys.flatMap(({ key }) => (key.startsWith('-') ? `--key=${key}` : ['--key', key]));
   return pasteable(strandline('erase', ...flags), pipeline).remedy;
 }
