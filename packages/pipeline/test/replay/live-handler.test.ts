@@ -256,6 +256,20 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     expect(cluster.effects).toEqual(['replay a1', 'replay a3', 'a4']);
   });
 
+  it('is stopped before its keys are released, which is refused while its handler runs', async () => {
+    const [owner, replayer] = await processes();
+    const slow = cluster.block('replay a1');
+    await replayOn(replayer, { key: 'a' });
+    await cluster.insert('a');
+    const refused = owner.control.release('replay:shop-replay').catch((error: unknown) => error);
+    await pass(15);
+    expect([await refused, cluster.effects]).toMatchObject([{ code: 'REPLAY_BUSY' }, []]);
+    const released = owner.control.release('replay:shop-replay');
+    slow.open();
+    await pass(3);
+    expect([await released, cluster.effects]).toMatchObject([{ changed: true }, ['replay a1', 'a4']]);
+  });
+
   it('cannot be resumed once it was abandoned', async () => {
     const [owner, replayer] = await processes();
     cluster.failing.add('replay a3');
