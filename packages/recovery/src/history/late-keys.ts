@@ -17,7 +17,7 @@ import { LATE, LATE_SINCE } from '../ledger/records.js';
  */
 
 /** Milliseconds. An event that settles sooner after its entry was written is not late. A search looks back that much further. */
-export const LATE_AFTER = 2_000;
+export const LATE_AFTER = 500;
 
 /** A page is written again for each addition until it has this many ids, so that a few ids at a time do not take a row each. */
 const OPEN_PAGE = 100;
