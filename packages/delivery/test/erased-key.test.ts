@@ -24,5 +24,7 @@ test('the digest of a key has its checksum, and fits no other key', () => {
 });
 
 test('the digest is part of the stored format', () => {
-  expect(erasedKeyOf('ann@example.org')).toMatchInlineSnapshot(`"erased:438c4c7afe600cdf1e455c369bec76dc:29裨卦"`);
+  expect(erasedKeyOf('ann@example.org')).toMatchInlineSnapshot(
+    `"erased:438c4c7afe600cdf1e455c369bec76dc:29裨卦"`,
+  );
 });

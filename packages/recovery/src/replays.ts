@@ -8,7 +8,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { openKeyUnits } from './key-replay/open-key-units.js';
-import { asFormerRun } from './replay/former-runs.js';
+import { asFormerRun, unlessVoid } from './replay/former-runs.js';
 import { apartFrom, type ReplayHost } from './replay/holds/hold-store.js';
 import { noteOf, type HoldNote } from './replay/request/hold-note.js';
 import { LiveHold } from './replay/holds/live-hold.js';
@@ -213,7 +213,8 @@ export class Replays {
     await this.#live.checkIdentity(asked.dryRun);
     const unfinished = await unfinishedRange(this.#config, asked.name, { signal: this.#closing.signal, log });
     const isFormer = !isRecovery && !asked.restart && unfinished !== null && unfinished.mode === undefined;
-    const meant = isFormer ? await this.#continuingFormer(asked) : asked;
+    const continued = isFormer ? await this.#continuingFormer(asked) : asked;
+    const meant = await unlessVoid(continued, this.#config, unfinished);
     const inbox = await this.#inboxOf(meant, log);
     const terms = await termsOf(meant, this.#config, unfinished !== null);
     const request = underPlan(meant, terms);

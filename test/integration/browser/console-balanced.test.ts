@@ -211,9 +211,9 @@ test("a group's dead letters are exported, discarded and retried, once each", as
   ).toEqual(PARKED.slice(0, 5));
   await button(page, 'Discard the group’s dead letters').click();
   await button(dialog(page), 'Discard').click();
-  await page.getByText('Discarding all dead letters of group gone.').waitFor();
+  await page.getByText('Discarding 5 dead letters of group gone in 5 keys').waitFor();
   await page.clock.fastForward(10_000);
-  await page.getByText('Discarded 5 dead letters.').waitFor();
+  await page.getByText('Discarded 5 dead letters of group gone').waitFor();
 
   stage.refused.clear();
   await page.getByLabel('Group (exact)').fill('acme');

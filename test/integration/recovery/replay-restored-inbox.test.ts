@@ -234,7 +234,9 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     await shop.commit('a:placed', 'a:paid', 'b:paid', 'b:shipped');
     await restore();
     const summary = await shop.replay({ ...BACKUP, type: 'paid' });
-    expect(summary).toMatchObject({ complete: false, incompleteKeys: [{ key: 'a' }] });
+    // This config would refuse the advised rebuild.
+    const reason = expect.stringContaining('First add onReplayStart') as string;
+    expect(summary).toMatchObject({ complete: false, incompleteKeys: [{ key: 'a', reason }] });
     expect(await shop.trail()).toBe('1 4r');
     expect(await shop.replay(BACKUP)).toMatchObject({ complete: true, events: 3 });
   });

@@ -91,6 +91,33 @@ export async function erase(
   const wanted = new Set(key === undefined ? keys : [key]);
   requireErasable(request.config);
   await request.checkIdentity(dryRun);
+  let cancellation: unknown;
+  const reviewing =
+    review &&
+    (async (plan: EraseReport): Promise<void> => {
+      try {
+        await review(plan);
+      } catch (error) {
+        cancellation = error;
+        throw error;
+      }
+    });
+  try {
+    return await eraseKeys(request, wanted, dryRun, reviewing);
+  } catch (error) {
+    if (error === cancellation || error instanceof StrandlineError || request.signal.aborted) throw error;
+    // The connections stay open while the operator reads the plan, so a restart or failover can have ended them.
+    const problem = `The erasure was interrupted (${readThrown(error).message}), and may have done only a part of its plan.`;
+    throw refusal(problem, 'Repeat the erasure, which continues where it has stopped.', error);
+  }
+}
+
+async function eraseKeys(
+  request: EraseRequest,
+  wanted: ReadonlySet<string>,
+  dryRun: boolean,
+  review: KeyErasure['review'],
+): Promise<EraseReport> {
   await using context = await openErasure(request);
   const listing = await listEvents(context, await whenRecorded(context, wanted), wanted);
   if (listing.keys.size === 0) return planOf(listing, wanted, []);

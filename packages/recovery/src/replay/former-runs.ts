@@ -1,6 +1,7 @@
-import type { PipelineConfig } from '@strandline/delivery';
+import { checkpointsOf, type PipelineConfig } from '@strandline/delivery';
 import type { HoldNote } from './request/hold-note.js';
 import { isPartial, type ReplayRequest } from './request/options.js';
+import type { ReplayRange } from './request/range.js';
 
 /**
  * Makes a replay into the run that a release up to 0.7.0 has left unfinished, so that the run finishes as what it was.
@@ -26,4 +27,20 @@ export function asFormerRun(
   if (!hasHook || (isStrict && isPartial(request))) return { ...request, former: 'plain' };
   if (isPartial(request)) return { ...request, former: 'lenient' };
   return { ...request, mode: 'rebuild', former: isStrict ? 'strict' : 'lenient' };
+}
+
+/**
+ * A run starts over after the SQL store has failed over or restarted. A plain one is then a new replay, because by its former
+ * rules an inbox would apply every event yet again.
+ */
+export async function unlessVoid(
+  request: ReplayRequest,
+  config: PipelineConfig,
+  unfinished: ReplayRange | null,
+): Promise<ReplayRequest> {
+  const { former, ...rest } = request;
+  if (former !== 'plain' || unfinished?.server === undefined) return request;
+  return (await checkpointsOf(config)?.server?.()) === unfinished.server
+    ? request
+    : { ...rest, restart: true };
 }

@@ -2,14 +2,14 @@ import { advise, type OutboxEvent } from '@strandline/core';
 import { PipelineError } from '@strandline/delivery';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
 import { rebuildKey } from '../report/advice.js';
-import { useWholeRebuild } from '../request/refusals.js';
+import { afterAddingHook, useWholeRebuild } from '../request/refusals.js';
 import type { Standing } from './standings.js';
 
 /** The keys with a missing event are kept in memory. */
 const MAX_KEYS = 1_000_000;
 
 const OUT_OF_ORDER =
-  'The inbox lacks an event of this key and has applied a later one, so the replay leaves the key as it is. The event would come out of order.';
+  'The inbox lacks an event of this key and has applied a later one, so the replay leaves the key as it is. The event would come out of order. If you can, restore the database again while the pipeline is paused, and replay then.';
 
 const PASSED_OVER =
   'The inbox also lacks an earlier event of this key, of another type, so the replay leaves the key as it is. Replay it without --type.';
@@ -74,8 +74,12 @@ export class InboxCheck {
   }
 
   #refuse(key: string, problem: string): void {
+    const { request, config } = this.#replay;
     this.#lacking.delete(key);
-    this.refused.set(key, `${problem} ${rebuildKey(key, this.#replay.request.handlerName).remedy}`);
+    this.refused.set(
+      key,
+      `${problem} ${afterAddingHook(rebuildKey(key, request.handlerName), config).remedy}`,
+    );
   }
 }
 

@@ -16,7 +16,7 @@ import { KEY_FINDINGS, KEY_PLAN } from '../../ledger/records.js';
 import { noteOf } from '../request/hold-note.js';
 import { releaseOf } from '../report/advice.js';
 import { commandLineOf, NAMED_KEYS, replayCommand, type CommandLine } from '../request/command.js';
-import { takesHolds, type ReplayRequest } from '../request/options.js';
+import { isPartial, takesHolds, type ReplayRequest } from '../request/options.js';
 import { isReplayOffset, savedRange, type ReplayRange } from '../request/range.js';
 
 /*
@@ -74,7 +74,8 @@ export async function keysLeftHeld(
   const [holds, foreign] = isLive ? [live, named] : [named, live];
   const isCovered = ({ key, entry }: ReplayHold): boolean => {
     const note = noteOf(entry);
-    const canFinish = mode === 'rebuild' || former !== undefined || note?.strict !== true;
+    const wasRebuild = note?.strict === true && !isPartial({ ...note, filter: note });
+    const canFinish = mode === 'rebuild' || former !== undefined || !wasRebuild;
     return takesHolds(request) && covers(key) && canFinish && (isLive || note?.handler === handlerName);
   };
   if (foreign.length === 0 && holds.every(isCovered)) return new Set(holds.flatMap(({ key }) => key ?? []));

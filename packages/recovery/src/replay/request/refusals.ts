@@ -20,7 +20,13 @@ export function useRebuild(request: ReplayRequest, config: PipelineConfig): Reme
 
 /** `useRebuild` after an inbox's refusal. The replay may have allowed an incomplete range, but a rebuild would lose effects by that. */
 export function useWholeRebuild(request: ReplayRequest, config: PipelineConfig): Remedy {
-  return useRebuild({ ...request, allowIncomplete: false }, config);
+  return afterAddingHook(useRebuild({ ...request, allowIncomplete: false }, config), config);
+}
+
+/** A config without the hook would refuse the rebuild, and advise the replay again. */
+export function afterAddingHook(rebuild: Remedy, { code }: PipelineConfig): Remedy {
+  if (code.current?.onReplayStart !== undefined) return rebuild;
+  return advise`${rebuild} First add onReplayStart to the config, which does the clearing (docs/guides/projections.md).`;
 }
 
 /**

@@ -6,14 +6,17 @@ import type { ReplayWarning } from '../report/replay-warning.js';
 
 type Call = Pick<ReplayStart, 'from' | 'to' | 'complete' | 'key' | 'signal' | 'log'>;
 
+const OWN_RECORDS =
+  'An earlier release began this replay, so an inbox without a name applies its remaining events a second time. To have an inbox apply only what it lacks, add --restart.';
 const NOT_CLEARED =
   'The destination clears a key when it gets one of its events again. Keys without events are not cleared, nor are those whose events are all filtered out.';
 
-/** Notes that the plan and the summary show. They apply to every rebuild whose destination clears the keys, so they are not logged. */
+/** Notes that the plan and the summary show. They follow from the request alone, so they are not logged. */
 export function notesOf(
-  { isClearedRemotely, keys }: ReplayRequest,
+  { isClearedRemotely, keys, former }: ReplayRequest,
   { filter }: PipelineConfig,
 ): ReplayWarning[] {
+  if (former === 'plain') return [{ problem: OWN_RECORDS }];
   // A named key without events is listed as incomplete.
   const mayLeaveKeys = !Array.isArray(keys) || filter !== undefined;
   return isClearedRemotely === true && mayLeaveKeys ? [{ problem: NOT_CLEARED }] : [];
