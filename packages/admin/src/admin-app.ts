@@ -135,7 +135,7 @@ export class AdminApp {
   }
 }
 
-const limitBody: MiddlewareHandler<object, string> = (context, next) => {
+const limitBody: MiddlewareHandler<object> = (context, next) => {
   const maxSize = /\/(?:replays|rebuilds)$/.test(context.req.path) ? MAX_PLANNED_BYTES : MAX_BODY_BYTES;
   const onError = (): never => {
     throw tooLarge(maxSize);

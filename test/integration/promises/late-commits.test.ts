@@ -100,11 +100,17 @@ describe.each(databaseKinds)('%s: a row whose transaction took a small id and co
     await pipeline.start();
     const cursor = new IdCursor(outbox);
 
+    // The writers overtake each other, but a poll need not fall between two of them. This row is certain to be missed.
+    await using late = await outbox.session();
+    await late.begin();
+    await late.insert(rowsOf('late'));
     await using writers = outbox.writers({ writers: 6, linger: 20, keys: 5 });
     await waitUntil('the writers have written', async () => {
       await cursor.poll();
       return writers.committed >= 500;
     });
+    await cursor.poll();
+    await late.commit();
     await writers.stop();
     await cursor.poll();
     const committed = await witness.events();

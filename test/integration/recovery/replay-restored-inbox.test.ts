@@ -235,7 +235,7 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     await restore();
     const summary = await shop.replay({ ...BACKUP, type: 'paid' });
     // This config would refuse the advised rebuild.
-    const reason = expect.stringContaining('First add onReplayStart') as string;
+    const reason = expect.stringContaining('Add onReplayStart to the config first') as string;
     expect(summary).toMatchObject({ complete: false, incompleteKeys: [{ key: 'a', reason }] });
     expect(await shop.trail()).toBe('1 4r');
     expect(await shop.replay(BACKUP)).toMatchObject({ complete: true, events: 3 });

@@ -26,14 +26,15 @@ export async function processOf(
  * would be handled beside a replayed one of the same key. Throws `REPLAY_BUSY`.
  */
 export async function replayEnded(host: Host, replay: string): Promise<void> {
-  for (const since = performance.now(); ; await pause(POLL_INTERVAL)) {
+  for (const since = performance.now(); ;) {
     const running = await processOf(host, replay);
     if (running === undefined) return;
-    if (performance.now() - since < PATIENCE) continue;
-    throw new PipelineError(
-      'REPLAY_BUSY',
-      `The replay ${replay} was told to stop, but is still running in the process ${String(running.pid)} on ${running.host}. Its keys stay held.`,
-      'Wait until its handler calls have ended, or stop that process. Then release the keys again.',
-    );
+    if (performance.now() - since >= PATIENCE)
+      throw new PipelineError(
+        'REPLAY_BUSY',
+        `The replay ${replay} was told to stop, but is still running in the process ${String(running.pid)} on ${running.host}. Its keys stay held.`,
+        'Wait until its handler calls have ended, or stop that process. Then release the keys again.',
+      );
+    await pause(POLL_INTERVAL);
   }
 }

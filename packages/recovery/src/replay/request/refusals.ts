@@ -26,7 +26,7 @@ export function useWholeRebuild(request: ReplayRequest, config: PipelineConfig):
 /** A config without the hook would refuse the rebuild, and advise the replay again. */
 export function afterAddingHook(rebuild: Remedy, { code }: PipelineConfig): Remedy {
   if (code.current?.onReplayStart !== undefined) return rebuild;
-  return advise`${rebuild} First add onReplayStart to the config, which does the clearing (docs/guides/projections.md).`;
+  return advise`${rebuild} Add onReplayStart to the config first, because that hook does the clearing (docs/guides/projections.md).`;
 }
 
 /**
