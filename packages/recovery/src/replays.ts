@@ -100,16 +100,7 @@ export class Replays {
     if (this.#mustLoad()) await this.#load();
     const request = parseRebuildOptions(options, this.#config);
     refuseUncleared(request, this.#config);
-    const fromTable = options.fromTable === true || (request.fromTable && (await this.#hasTable()));
-    return this.#start({ ...request, fromTable }, false);
-  }
-
-  /** A source that can have a table may lack one, as one of Postgres that reads only messages. */
-  async #hasTable(): Promise<boolean> {
-    const { name, source } = this.#config;
-    const outbox = await source.outbox({ pipeline: name, signal: this.#closing.signal, log: this.#log });
-    await outbox?.close();
-    return outbox !== null;
+    return this.#start(request, false);
   }
 
   /**
