@@ -49,7 +49,8 @@ export class Expiry {
   /** Whether the list of keys may lag behind the spans. An earlier release may have expired entries before this session. */
   #isListDue: boolean;
   #isConverting = false;
-  #lateDueAt = 0;
+  /** Not in the first round, in which the start has more urgent queries. */
+  #lateDueAt = Date.now() + INTERVAL;
 
   constructor(context: ExpiryContext, owned: OwnedHistory, signal: AbortSignal) {
     this.#signal = signal;

@@ -22,6 +22,8 @@ export const LATE_AFTER = 500;
 /** A page is written again for each addition until it has this many ids, so that a few ids at a time do not take a row each. */
 const OPEN_PAGE = 100;
 const MAX_PAGE = 2_000;
+/** The history has the epoch of the last claim that succeeded, which can be some starts ago. */
+const KEPT_EPOCHS = 10;
 const DAY = 86_400_000;
 
 type Item = readonly [at: number, id: string];
@@ -74,18 +76,23 @@ export class LateEvents {
  * @param isFirstStart is asked if there is no history. The notes of a new pipeline are complete since the time 0.
  */
 export async function beginNoting(
-  lists: IdListStore,
+  ledger: Ledger,
   { store }: HistoryConfig,
   { pipeline, epoch }: HistoryFence,
   isFirstStart: () => Promise<boolean>,
-): Promise<LateEvents> {
-  const [ledger, state] = await Promise.all([Ledger.read(lists, pipeline), store.state(pipeline)]);
+): Promise<void> {
+  const note = ledger.get(LATE_SINCE);
+  // No other owner can have come in between, which spares a takeover the queries below.
+  if (note?.epochs.at(-1) === epoch - 1) {
+    await ledger.set(LATE_SINCE, { since: note.since, epochs: [...note.epochs.slice(-KEPT_EPOCHS), epoch] });
+    return;
+  }
+  const state = await store.state(pipeline);
   const known = state && notedSince(ledger, state.epoch);
   // The claim may fail, and the history then keeps the epoch that it has.
   const epochs = state === null || known === null ? [epoch] : [state.epoch, epoch];
   const since = state === null && (await isFirstStart()) ? 0 : (known ?? Date.now());
   await ledger.set(LATE_SINCE, { since, epochs });
-  return new LateEvents(lists, pipeline);
 }
 
 /** The time from which every late event is noted; null if the owner with this epoch notes none. */

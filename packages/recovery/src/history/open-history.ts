@@ -20,7 +20,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
-import { beginNoting, type LateEvents } from './late-keys.js';
+import { beginNoting, LateEvents } from './late-keys.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
@@ -111,15 +111,10 @@ export async function openHistory(
   await lists?.prepare();
   const { at, isCommitted } = decodeProgress(stream.offset);
   const fence = { pipeline: storedAs(config), epoch };
-  const late =
-    lists && config.partition === undefined
-      ? await beginNoting(
-          lists,
-          config.history,
-          fence,
-          async () => !isCommitted && isFirstStart(config, { spans: [], fence }),
-        )
-      : undefined;
+  const notes = await HistoryNotes.read(lists, config.name);
+  const late = lists && config.partition === undefined ? new LateEvents(lists, config.name) : undefined;
+  const isFirst = async (): Promise<boolean> => !isCommitted && isFirstStart(config, { spans: [], fence });
+  if (late !== undefined) await beginNoting(notes.all, config.history, fence, isFirst);
   const owned = await claimHistory(config.history, fence, log, late);
   const found =
     at.kind === 'log'
@@ -132,7 +127,6 @@ export async function openHistory(
     ...owned.newSpan(watermark),
     ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
   };
-  const notes = await HistoryNotes.read(lists, config.name);
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);
   const writer =

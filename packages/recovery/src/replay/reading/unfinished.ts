@@ -70,7 +70,7 @@ export async function keysLeftHeld(
   covers: (key: string | undefined) => boolean,
 ): Promise<Set<string>> {
   const { name, mode, former, handlerName, isLive } = request;
-  const [live, named] = await Promise.all([holdsIn(config, '', name), holdsIn(config, NAMED_HANDLERS, name)]);
+  const [live, named] = [await holdsIn(config, '', name), await holdsIn(config, NAMED_HANDLERS, name)];
   const [holds, foreign] = isLive ? [live, named] : [named, live];
   const isCovered = ({ key, entry }: ReplayHold): boolean => {
     const note = noteOf(entry);
