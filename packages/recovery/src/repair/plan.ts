@@ -131,9 +131,9 @@ export class RepairPlan {
     await this.#ids.remove();
   }
 
-  async removeOthers(): Promise<void> {
+  async removeOthers(kept?: string): Promise<void> {
     for (const id of (await this.#ledger()).ids(REPAIR))
-      if (id !== this.id) await new RepairPlan(this.#lists, this.pipeline, id).remove();
+      if (id !== this.id && id !== kept) await new RepairPlan(this.#lists, this.pipeline, id).remove();
   }
 
   #ledger(): Promise<Ledger> {

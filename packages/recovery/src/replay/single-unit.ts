@@ -51,7 +51,9 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
       sieve,
     });
     isAbandoned = hold?.isNew === true && !opened.isNew;
-    const isReleased = isAbandoned && (await wasReleased(replay));
+    // A replay that was killed at its very end has released its keys itself, and has nothing left to deliver.
+    const isOver = !isRebuild && opened.start === opened.range.until;
+    const isReleased = isAbandoned && !isOver && (await wasReleased(replay));
     // Live events or rebuilds have changed its keys since. A rebuild clears them again, which the command `replay` must not.
     if (isReleased && (!isRebuild || request.former !== undefined)) throw releasedError(request.name);
     let mustStartOver = isReleased;

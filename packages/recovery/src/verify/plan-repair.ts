@@ -207,7 +207,8 @@ class Planner {
     this.#mayBeUsed = true;
     await this.#request.planned?.(rows, before.watermark);
     await replaceOffset(this.#context, before, offset);
-    await this.#plan.removeOthers();
+    // The checkpoint is still in a repair that this one replaces, and a start resumes from there if the offset is lost.
+    await this.#plan.removeOthers(repairOf(before.watermark)?.plan);
   }
 
   /** @param isInterrupted keeps the comparison's saved progress, so that the next attempt can continue it */

@@ -572,7 +572,7 @@ export const failovers: readonly Found[] = [
   {
     name: 'a restore of the store takes the effects of a settled range',
     scenario: scenario(
-      3,
+      2,
       { log: 'slot', slowest: 400 },
       {
         commits: [commit(0, 'a'), commit(14, 'c'), commit(17, 'cbc')],

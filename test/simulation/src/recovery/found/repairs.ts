@@ -633,6 +633,6 @@ export const repairs: readonly Found[] = [
   },
   {
     name: 'an event came from the log after the newer rows of a repair',
-    scenario: { ...recoveryScenarioOf(3109704), seed: 1 },
+    scenario: { ...recoveryScenarioOf(3109704), seed: 2 },
   },
 ];
