@@ -12,7 +12,6 @@ const SOURCES = path.join(import.meta.dirname, 'src');
 
 /** The modules that locate a file from their own URL: the path that each has, and the one that leads there from `dist`. */
 const LOCATIONS: Readonly<Record<string, readonly [string, string]>> = {
-  'cli/dist/init/read-in-child.js': ["'@strandline/cli/config-reader'", "'./config-reader.js'"],
   'delivery/dist/threads/thread.js': ["'@strandline/delivery/thread'", "'./thread.js'"],
   'delivery/dist/support/modules/user-modules.js': [
     "'../../../../../package.json'",
@@ -54,7 +53,6 @@ export default defineConfig({
   input: {
     // `bundle-require` is among them. As a file of its own it runs before the libraries that need it, which a chunk imports first.
     ...Object.fromEntries(entries.map((file) => [path.basename(file, '.ts'), path.join(SOURCES, file)])),
-    'config-reader': '@strandline/cli/config-reader',
     thread: '@strandline/delivery/thread',
   },
   platform: 'node',

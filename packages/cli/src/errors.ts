@@ -33,6 +33,8 @@ export type CliErrorCode =
   | 'CLI_INIT_MISSING'
   /** `init` cannot read or write a file, or the file has other contents. Check the path and free space, or name other files with `--out` and `--variables`. */
   | 'CLI_INIT_FILE'
+  /** `init --apply` found a config that it would not write. Run `strandline setup` for that config, or replace it with `--force`. */
+  | 'CLI_INIT_CONFIG'
   /** After `init --apply`, a check of the database fails. Apply the printed remedies, and run `strandline doctor`. */
   | 'CLI_INIT_CHECKS';
 

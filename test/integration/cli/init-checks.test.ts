@@ -1,4 +1,4 @@
-import { appendFileSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import type { Finding } from '@strandline/core';
 import { withConnection } from '@strandline/servers';
 import { databaseKinds, runSql, TestLog, type DatabaseKind } from '@strandline/test-kit';
@@ -8,7 +8,6 @@ import { describe, expect, test } from 'vitest';
 import { DEAD_LETTER_TABLES } from '../../../packages/mysql/src/setup/plan.js';
 import { shop, type Shop } from '../shared/foreign-outbox.js';
 import { InitFolder } from '../shared/init-folder.js';
-import { CONFIG } from '../shared/strandline-command.js';
 
 const COLUMNS = '(id bigint primary key, k varchar(20) not null, payload text)';
 
@@ -113,7 +112,7 @@ describe.each(databaseKinds)('init --apply on %s', (kind) => {
     await pipeline.stop();
     const expectRefusal = async (reason: string): Promise<void> => {
       const flags = ['--url', url, '--table', 'outbox', '--name', name, '--role', role, '--key', 'k'];
-      const { code, stdout, stderr } = await project.folder.ask(['init', ...flags, '--apply']);
+      const { code, stdout, stderr } = await project.folder.ask(['init', ...flags, '--apply', '--force']);
       expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
       expect(stderr).toContain(reason);
     };
@@ -252,13 +251,6 @@ describe('init on Postgres', () => {
     expect(waiting).toMatchObject({ code: 0, complete: false });
     expect(names(failed(waiting.checks?.findings))).toEqual(['webhook-reachable']);
     expect(waiting.next.at(-1)).toMatch(/^npx strandline run /);
-    // Without those flags the config is kept, and still checked until it has code of the user's.
-    expect(names(failed((await project.init('--apply')).checks?.findings))).toEqual(['webhook-reachable']);
-    appendFileSync(project.folder.file(CONFIG), 'export const version = 2;');
-    expect(await project.init('--apply')).toMatchObject({
-      ...{ code: 0, complete: false },
-      checks: { skipped: expect.stringContaining(CONFIG) as string },
-    });
   });
 
   test('doctor finds row security before the first start, but accepts a role that is read-only by default', async () => {

@@ -1,13 +1,10 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
 import { runSql, waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { InitReport } from '../../../packages/cli/src/init/report.js';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 import { CommandFolder, CONFIG, type Answered } from '../shared/strandline-command.js';
-
-const STUB = /ctx\.log\.info\(.*\);/;
 
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout: 120_000 }, (kind) => {
   const isPostgres = kind === 'postgres';
@@ -35,7 +32,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       : config;
   }
 
-  /** A new database, and a folder with a config. The role has the name of the database. */
+  /** A new database, and a folder with a config. */
   async function project(name: string, config: string, file = CONFIG) {
     await server.create(name);
     const folder = new CommandFolder();
@@ -49,11 +46,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       const command = folder.start(args, { env });
       return { code: (await command.exitCode()) ?? -1, stdout: command.stdout, stderr: command.stderr };
     };
-    const flags = ['init', '--role', name, '--key', 'aggregate_id', '--json'];
-    const init = (...more: string[]) => ask([...flags, '--url', server.url(name), ...more]);
+    const url = ['--url', server.url(name)];
     return {
-      ...{ folder, read, write, ask, flags, init },
-      apply: async (...more: string[]) => reportOf(await init('--apply', ...more)),
+      ...{ folder, read, write, ask },
+      init: (...flags: string[]) => ask(['init', ...url, ...flags]),
+      setUp: () => ask(['setup', ...url]),
       /** Runs the pipeline until it has handled an event that is written after its start. Resolves with the ids. */
       async delivered(): Promise<string[]> {
         const run = folder.start(['run'], { env: parseEnv(read('.env.strandline')) });
@@ -69,74 +66,41 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
     };
   }
 
-  function reportOf({ code, stdout, stderr }: Answered): InitReport {
+  const succeeds = ({ code, stdout, stderr }: Answered): string => {
     expect(code, stderr + stdout).toBe(0);
-    return JSON.parse(stdout) as InitReport;
-  }
+    return stdout;
+  };
 
-  const textsOf = ({ steps }: InitReport) => steps.map(({ text }) => text).join('\n');
+  test('loads no config, changes nothing beside one, and names the setup that leads to delivery', async () => {
+    const config = `import { writeFileSync } from 'node:fs'; writeFileSync('loaded', '');\n${released('coded')}`;
+    const shop = await project('coded', config);
+    const files = readdirSync(shop.folder.file('.'));
+    const command = /strandline setup --config \S+ --url '\S+:<password>@\S+'$/m;
+    const flags = ['--role', 'coded', '--key', 'aggregate_id'];
+    expect(succeeds(await shop.init(...flags))).toMatch(command);
+    expect(succeeds(await shop.init(...flags, '--dry-run'))).toMatch(command);
+    const refused = await shop.init(...flags, '--apply');
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringMatching(command)]);
+    const withoutUrl = await shop.ask(['init', '--apply'], { DATABASE_URL: '' });
+    expect([withoutUrl.code, withoutUrl.stderr]).toEqual([2, expect.stringContaining('strandline setup')]);
+    expect([readdirSync(shop.folder.file('.')), shop.read(CONFIG)]).toEqual([files, config]);
+    const roles = isPostgres ? 'pg_roles where rolname' : 'mysql.user where user';
+    expect(await runSql(server.url('coded'), `select 1 from ${roles} = 'coded'`)).toEqual([]);
 
-  test('checks the unedited config of 0.7.0', async () => {
-    const name = 'released';
-    const shop = await project(name, released(name));
-    expect(await shop.apply()).toMatchObject({ complete: true, checks: { skipped: null } });
-    await server.run(
-      isPostgres ? `alter role ${name} connection limit 7` : `alter user ${name} with max_user_connections 8`,
-    );
-    const { complete, checks } = JSON.parse((await shop.init('--apply')).stdout) as InitReport;
-    const failed = checks?.findings.filter(({ result }) => result === 'fail').map(({ check }) => check);
-    expect([complete, failed?.join()]).toEqual([false, expect.stringContaining('-connections')]);
-  });
-
-  test("grants for the options of a config with the user's code, and records its first start", async () => {
-    const config = released('coded')
-      .replace('// prune: {', 'prune: {')
-      .replace(/<column.*>/, 'id');
-    const shop = await project('coded', `console.log('loaded'); setInterval(() => {}, 1000);\n${config}`);
-    const report = await shop.apply();
-    expect(textsOf(report)).toMatch(/grant .*delete on \S*outbox/);
-    expect(report.notes.join()).toContain('delivers every row');
-    expect(report.checks?.skipped).toContain(CONFIG);
-    shop.write(released('coded'));
+    succeeds(await shop.setUp());
     await server.pay('coded', 1);
     expect(await shop.delivered()).toEqual(['1', '2']);
   });
 
-  test("gives a config no administrator's login, and follows the flags if it needs one", async () => {
-    const connect = isPostgres
-      ? "const client = new (await import('pg')).default.Client(process.env.DATABASE_URL); await client.connect();"
-      : "const client = await (await import('mysql2/promise')).createConnection(process.env.DATABASE_URL);";
-    const shop = await project(
-      'guarded',
-      `import { writeFileSync } from 'node:fs';
-      writeFileSync('seen', JSON.stringify([process.argv, process.env]));
-      ${connect}
-      await client.query('create table totals (id int)');
-      ${released('guarded')}`,
-    );
-    const url = server.url('guarded');
-    const { username, password } = new URL(url);
-    const bare = Object.assign(new URL(url), { password: '' }).href;
-    writeFileSync(shop.folder.file('url'), url);
-    const ways: [string[], Record<string, string>][] = [
-      [['--dry-run', '--url', url], { ADMIN_URL: url }],
-      [['--dry-run'], { DATABASE_URL: bare, [isPostgres ? 'PGPASSWORD' : 'MYSQL_PWD']: password }],
-      [['--dry-run'], { DATABASE_URL_FILE: shop.folder.file('url') }],
-      [['--apply'], { DATABASE_URL: url }],
-    ];
-    for (const [flags, env] of ways) {
-      rmSync(shop.folder.file('seen'), { force: true });
-      const report = reportOf(await shop.ask([...shop.flags, ...flags], env));
-      expect([report.pipeline, report.notes.join()]).toEqual([
-        'guarded',
-        expect.stringContaining('cannot be loaded here'),
-      ]);
-      expect(textsOf(report)).toMatch(/grant select on \S*outbox/);
-      const [argv, seen] = JSON.parse(shop.read('seen')) as [string[], Record<string, string>];
-      expect(JSON.stringify([argv, seen])).not.toContain(`//${username}`);
-      for (const [name, value] of Object.entries(env)) expect(seen[name]).not.toBe(value);
-    }
-    await expect(runSql(url, 'select * from totals')).rejects.toThrow(/exist/);
+  test('continues beside its own config, and draws no line in an outbox that has rows', async () => {
+    const shop = await project('early', '');
+    await server.pay('early', 1);
+    const flags = ['--role', 'early', '--key', 'aggregate_id'];
+    succeeds(await shop.init(...flags));
+    expect(succeeds(await shop.init(...flags, '--apply'))).toMatch(/is up to date.*strandline setup/);
+    await server.pay('early', 2);
+    expect(succeeds(await shop.init(...flags, '--apply'))).toContain('will skip the existing rows');
+    expect(await shop.delivered()).toEqual(['3']);
   });
 
   if (isPostgres) {
@@ -150,7 +114,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
     return;
   }
 
-  describe("beside production's config", () => {
+  describe("setup with production's config", () => {
     test.each([
       ['named', true],
       ['implied', false],
@@ -158,25 +122,21 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       const live = await project(name, '');
       let config = naming(name, namesStore).replace('./offsets', live.folder.file('offsets'));
       live.write(config);
-      await live.apply();
+      succeeds(await live.setUp());
       expect(await live.delivered()).toEqual(['1']);
       await server.pay(name, 2);
 
       const staging = await project(`${name}_staging`, config);
-      let refusal = '';
-      for (const flags of [['--dry-run'], [], ['--apply']]) {
-        const { code, stdout, stderr } = await staging.init(...flags);
-        expect([code, stdout, stderr]).toEqual([2, '', expect.stringContaining('SETUP_TABLE')]);
-        refusal = stderr;
-      }
+      const { code, stdout, stderr: refusal } = await staging.setUp();
+      expect([code, stdout, refusal]).toEqual([1, '', expect.stringContaining('SETUP_TABLE')]);
       expect(existsSync(staging.folder.file('.env.strandline'))).toBe(false);
-      expect(refusal).not.toMatch(/--name|reset/);
+      expect(refusal).not.toMatch(/reset/);
 
       const [, from = '', to = ''] = /change ('.*?') to ('.*?')/.exec(refusal) ?? [];
       config = config.replace(from, to);
       if (refusal.includes('remove deadLetters')) config = config.replace(/^ {2}deadLetters:.*\n/m, '');
       for (const one of [live, staging]) one.write(config);
-      expect(await staging.apply()).toMatchObject({ complete: true });
+      succeeds(await staging.setUp());
       expect(await staging.delivered()).toEqual(['1']);
       expect(await live.delivered()).toEqual(['2', '3']);
     });
@@ -185,23 +145,12 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       text.replace('outbox: {', 'outboxes: {').replace(/table: .*/, `table: ${list},`);
     const yaml = () =>
       `name: orders
-source: { mysql: { url: '\${DATABASE_URL}', outbox: { table: yaml.outbox, id: id, key: aggregate_id } } }
+source: { mysql: { url: '\${STRANDLINE_DATABASE_URL}', outbox: { table: yaml.outbox, id: id, key: aggregate_id } } }
 offsets: { file: { directory: ./offsets } }
 handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32, 1).toString('base64')} } }`;
     test.each([
       ['pattern', tables("'pattern.outbo*'")],
       ['several', tables("['outbox', 'several.payments']")],
-      ['edited', (text: string) => text.replace(STUB, 'console.log(event.id);')],
-      [
-        'webhook',
-        (text: string) =>
-          text
-            .replace('mysql }', 'mysql, webhook }')
-            .replace(
-              /handle\([^]*\n {2}\}/,
-              "handle: webhook({ url: env('WEBHOOK_URL'), secret: env('WEBHOOK_SECRET') })",
-            ),
-      ],
       ['yaml', yaml],
     ])('refuses any form of it: %s', async (name, edit) => {
       await server.create(name);
@@ -209,51 +158,18 @@ handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32
         await server.run('drop table several.payments', 'create table several.payments like several.outbox');
       const file = name === 'yaml' ? 'strandline.yaml' : CONFIG;
       const staging = await project(`${name}_staging`, edit(naming(name)), file);
-      const { code, stderr } = await staging.init('--apply');
-      expect([code, stderr]).toEqual([2, expect.stringContaining(`reads ${name}.`)]);
-    });
-
-    test.each([
-      ['flagged', (text: string) => text, ['--table', 'outbox']],
-      ['halfway', (text: string) => text.replace("'halfway.outbox'", "'outbox'"), []],
-    ])('only warns if it grants nothing of production: %s', async (name, edit, flags) => {
-      await server.create(name);
-      const staging = await project(`${name}_staging`, edit(naming(name)));
-      const report = await staging.apply(...flags);
-      expect(report.notes.join()).toContain('another environment');
-      expect(report).toMatchObject({ complete: false, checks: { findings: [] } });
-      expect(textsOf(report)).not.toContain(`${name}\``);
+      const { code, stderr } = await staging.setUp();
+      expect([code, stderr]).toEqual([1, expect.stringContaining(`reads ${name}.`)]);
     });
   });
 
-  describe('beside a config that reads another database on purpose', () => {
-    const reading = (name: string, table: string) =>
-      released(name).replace("table: 'outbox'", `table: '${table}'`);
-
-    test('grants that table with a warning if this database has none of its name', async () => {
-      await server.create('billing');
-      const shop = await project('reader', reading('reader', 'billing.outbox'));
-      await server.run('drop table reader.outbox');
-      const report = await shop.apply();
-      expect(report).toMatchObject({ complete: true, outbox: { table: 'billing.outbox' } });
-      expect(report.notes.join()).toContain('it would take the events of billing');
-    });
-
-    test('otherwise needs the flag of its remedy once', async () => {
-      await server.create('sales');
-      const shop = await project('twofold', reading('twofold', 'sales.outbox'));
-      const flags = /give init (.*)\./.exec((await shop.init('--apply')).stderr)?.[1]?.split(' ') ?? [];
-      expect(textsOf(await shop.apply(...flags))).toContain('grant select on `sales`.`outbox`');
-      expect((await shop.apply()).steps).toEqual([]);
-    });
-
-    test('grants a pattern of tenants', async () => {
-      await server.create('tenant_a');
-      const shop = await project(
-        'landlord',
-        reading('landlord', 'tenant_*.outbox').replace('outbox: {', 'outboxes: {'),
-      );
-      expect(await shop.apply()).toMatchObject({ complete: true });
-    });
+  test('the remedy for a config that reads another database on purpose leads to delivery', async () => {
+    await server.create('sales');
+    const shop = await project('twofold', released('twofold').replace("'outbox'", "'sales.outbox'"));
+    const flags = /give init (.*), and delete/.exec((await shop.setUp()).stderr)?.[1]?.split(' ') ?? [];
+    expect(succeeds(await shop.init(...flags, '--role', 'twofold'))).toContain('`sales`.`outbox`');
+    rmSync(shop.folder.file('unused.ts'));
+    await server.pay('sales', 1);
+    await shop.folder.start(['run']).says('"msg":"handled"');
   });
 });

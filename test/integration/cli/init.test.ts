@@ -110,9 +110,7 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     expect(urlIn(env).username).toBe(db.role);
 
     vi.stubEnv('STRANDLINE_DATABASE_URL', urlIn(env).href);
-    // The second init has loaded the config into this process.
-    writeFileSync('copy.config.ts', folder.read('strandline.config.ts'));
-    const doctor = await strandline('doctor', '--json', '--config', 'copy.config.ts');
+    const doctor = await strandline('doctor', '--json');
     expect(doctor.stderr).toBe('');
     expect(doctor.stdout).not.toContain('cannot query');
     // On the others newcomer.test.ts runs each config, by the command.
@@ -174,7 +172,7 @@ describe('strandline init', () => {
     expect(forced.config.result).toBe('overwritten');
   });
 
-  test('run again, keeps the config under any name, writes no other, and still grants', async () => {
+  test('run again, keeps the config under any name, writes no other, and names setup', async () => {
     await using db = await shop('postgres');
     using folder = new Folder();
     await db.run(foreignTable('Rails', 'postgres').table);
@@ -192,13 +190,16 @@ describe('strandline init', () => {
     for (const file of [...configNames, 'strandline.config.cjs', 'named.mjs']) {
       if (file === 'named.mjs') vi.stubEnv('STRANDLINE_CONFIG', file);
       writeFileSync(file, '// mine');
-      await db.run(`revoke select on all tables in schema public from ${db.role}`);
-      const { config, steps } = await again();
-      expect(config).toMatchObject({ file, result: 'kept' });
-      expect(steps).toMatchObject([{ text: expect.stringContaining('grant select') as string, done: true }]);
+      const { code, stdout, stderr } = await strandline(...args);
+      expect([code, stderr]).toEqual([2, expect.stringMatching(/CLI_INIT_CONFIG[^]*strandline setup/)]);
+      expect(JSON.parse(stdout)).toMatchObject({ config: { file, result: 'kept' }, steps: [] });
       expect([folder.read(file), folder.read('.env.strandline')]).toEqual(['// mine', env]);
       const result = /\.(ya?ml|cjs)$/.test(file) ? 'kept' : 'overwritten';
-      expect((await again('--force')).config).toMatchObject({ file, result });
+      const forced = await strandline(...args, '--force');
+      expect([forced.code, JSON.parse(forced.stdout)]).toMatchObject([
+        result === 'kept' ? 2 : 0,
+        { config: { file, result } },
+      ]);
       rmSync(file);
       expect(readdirSync('.').filter((name) => name.includes('config'))).toEqual([]);
     }

@@ -22,9 +22,9 @@ With --apply it then runs the checks of doctor as the pipeline's role, and says 
 that this user may not run are manual steps: do them in the order printed. In the JSON a step has "text", "why", "by" (what a
 manual step requires, or null), "as" (a role that can run it), "optional" and "done".
 
-An existing config is kept unless you give --force, and no other is written beside it unless you give --out. init then sets up
-that config's pipelines, as strandline setup does. To learn them, it loads the config in another process, without the administrator's
-login. If that fails, it says so and follows the flags alone. It runs the checks only for a config without code of your own.
+An existing config is kept unless you give --force, and no other is written beside it unless you give --out. init never loads it.
+If it is the config that these flags would write, init continues, so you can repeat the command after a manual step. For any other
+config it changes nothing, and names strandline setup.
 
 For a second pipeline, add it to the config and run strandline setup. For one with its own config and role, give another --name and
 --role, and in the same folder also --out and --variables.
@@ -34,12 +34,13 @@ Exit codes:
        or the receiver may not be running yet: the last line says so, and "complete" in the JSON is true only if nothing is left to do
   1    the server is unreachable or refused a statement, a file cannot be written, or a check of the database fails
        although no manual step remains
-  2    invalid or missing arguments; the message names the flag
+  2    invalid or missing arguments; the message names the flag. Or --apply beside another config
 `;
 
 /** Error codes that mean invalid arguments. */
 const USAGE: ReadonlySet<string> = new Set([
   'CLI_INIT_MISSING',
+  'CLI_INIT_CONFIG',
   'SETUP_URL',
   'SETUP_TABLE',
   'SETUP_COLUMN',

@@ -49,9 +49,6 @@ export interface ConfigRequest {
   readonly createdAt?: string | null;
 }
 
-/** The first line of a YAML config, by which a later `init` recognizes it. */
-export const NAME_COMMENT = 'Identifies the saved offset';
-
 /**
  * The pipeline's default of 32 suits a handler in its own process. A web server has a few workers, so most of 32 requests would wait in its
  * queue, where they delay the application's own pages, time out and are sent again.
@@ -74,7 +71,7 @@ export function configText(request: ConfigRequest): string {
   ]);
   return format.write([
     comment(
-      `${NAME_COMMENT}${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.`,
+      `Identifies the saved offset${source === 'postgres' ? ', the slot and the publication' : ''}. Do not change it after the first run.`,
     ),
     option('name', choice.name),
     BLANK,

@@ -6,29 +6,22 @@ import { OWN_SCHEMA, ownDatabaseOf } from '@strandline/sql';
 import { specialReads } from './special-reads.js';
 import { tableText } from './table-text.js';
 
-/** What a plan needs to know of a pipeline. It is plain data, because `init` gets it from another process. */
-export interface PipelineFacts {
+/** A pipeline of a config whose source is a database. */
+export interface Configured extends PipelineInternals {
+  readonly pipeline: Pipeline;
+  readonly database: SourceDatabase;
   readonly name: string;
   readonly kind: SourceDatabase['kind'];
   readonly settings: SourceSettings;
-  readonly hasStartFrom: boolean;
   /** The option `deadLetters`, with its `schemaOf` and whether it has the source's address; null without that option. */
   readonly store: { readonly schema: string | null | undefined; readonly isBeside: boolean } | null;
-  /** `createdAt` is null if it is not a column's name. */
-  readonly prune: { readonly keep: string; readonly createdAt: string | null } | null;
-}
-
-/** A pipeline of a config whose source is a database. */
-export interface Configured extends PipelineInternals, PipelineFacts {
-  readonly pipeline: Pipeline;
-  readonly database: SourceDatabase;
 }
 
 /** The table and the columns of the preset `strandline`. */
 const PRESET = 'strandline_outbox id,key,type,payload,headers';
 
 /** Whether a set-up creates the pipeline's outbox if it is missing. */
-export function hasPreset({ settings: { tables, columns, hasSeveral } }: PipelineFacts): boolean {
+export function hasPreset({ settings: { tables, columns, hasSeveral } }: Configured): boolean {
   return !hasSeveral && `${tables.join()} ${columns.join()}` === PRESET;
 }
 
@@ -36,30 +29,20 @@ export function hasPreset({ settings: { tables, columns, hasSeveral } }: Pipelin
 export function configuredOf(pipeline: Pipeline): Configured | null {
   const internals = internalsOf(pipeline);
   const database = databaseOf(internals?.options.source);
-  return internals && database
-    ? { ...internals, ...readFacts(internals, database), pipeline, database }
-    : null;
-}
-
-/** Null where `configuredOf` is, and for a pipeline without an outbox table. */
-export function factsOf(pipeline: Pipeline): PipelineFacts | null {
-  const one = configuredOf(pipeline);
-  return one === null || one.settings.tables.length === 0 ? null : readFacts(one, one.database);
-}
-
-function readFacts({ options }: PipelineInternals, database: SourceDatabase): PipelineFacts {
-  const { name, startFrom, deadLetters, prune } = options;
-  const { createdAt = 'created_at', keep } = prune ?? {};
+  if (!internals || !database) return null;
+  const { name, deadLetters } = internals.options;
+  const store =
+    deadLetters === undefined
+      ? null
+      : { schema: schemaOf(deadLetters), isBeside: deadLetters.name === database.store('own').name };
   return {
+    ...internals,
+    pipeline,
+    database,
     name,
     kind: database.kind,
     settings: database.settings(),
-    hasStartFrom: startFrom !== undefined,
-    store:
-      deadLetters === undefined
-        ? null
-        : { schema: schemaOf(deadLetters), isBeside: deadLetters.name === database.store('own').name },
-    prune: prune ? { keep: String(keep), createdAt: typeof createdAt === 'string' ? createdAt : null } : null,
+    store,
   };
 }
 
@@ -69,8 +52,8 @@ function readFacts({ options }: PipelineInternals, database: SourceDatabase): Pi
  * @param survey must cover the pipeline's tables
  * @param isScript for a migration, which may follow one that has yet to create the table
  */
-export function choiceOf(configured: PipelineFacts, survey: Survey, role: string, isScript = false): Choice {
-  const { settings, prune } = configured;
+export function choiceOf(configured: Configured, survey: Survey, role: string, isScript = false): Choice {
+  const { settings, options } = configured;
   const { tables, columns, hasSeveral, slot, publication } = settings;
   const create = !isScript && hasPreset(configured);
   const matches = tables.flatMap((text) => {
@@ -85,7 +68,9 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
   const names = new Set(matches.map(tableText));
   const patterns = tables.map((pattern) => tableText({ schema: survey.schema, pattern }));
   const facts = survey.tables.filter((one) => names.has(tableText(one)));
-  const hasColumn = facts[0]?.columns.some(({ name }) => name === prune?.createdAt) !== false;
+  const { createdAt = 'created_at', keep } = options.prune ?? {};
+  const isColumn =
+    typeof createdAt === 'string' && facts[0]?.columns.some(({ name }) => name === createdAt) !== false;
   const [id = ''] = columns;
   return {
     name: configured.name,
@@ -101,18 +86,12 @@ export function choiceOf(configured: PipelineFacts, survey: Survey, role: string
     demands: settings.demands,
     slot: slot ?? undefined,
     publication: publication ?? undefined,
-    prune:
-      prune === null
-        ? undefined
-        : { keep: prune.keep, createdAt: (hasColumn ? prune.createdAt : null) ?? id },
+    prune: options.prune ? { keep: String(keep), createdAt: isColumn ? createdAt : id } : undefined,
   };
 }
 
 /** A plan grants the whole schema of the store. That would be wrong for one that the application may use too. */
-function storeOf(
-  { kind, store }: PipelineFacts,
-  survey: Survey,
-): Pick<Choice, 'deadLetters' | 'storeSchema'> {
+function storeOf({ kind, store }: Configured, survey: Survey): Pick<Choice, 'deadLetters' | 'storeSchema'> {
   const own = kind === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
   // A user's own store may leave the pause and holds to ours.
   const schema = store?.schema === undefined ? own : store.schema;

@@ -3,9 +3,12 @@ import { programOf } from '../command-kit/invocation.js';
 import { isYamlFile } from '../config/yaml/file-name.js';
 import { needsNoFlag } from '../config/env-files/env-file.js';
 import { shownUrl } from './connection-url.js';
+import type { Decision } from './decide.js';
 import { shellText, valueIn, type Variable } from './env-text.js';
+import { fieldLabel } from './guess/field.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ROLE, type InitOptions } from './options.js';
 import { BROKER_NAMES, BROKERS } from './relay.js';
+import { tableText } from './table-text.js';
 import { textOf } from './variables.js';
 
 /** Yarn's Plug'n'Play has no node_modules, so npx would look for the name in the registry, where we publish nothing. */
@@ -65,10 +68,10 @@ function inTheWay(envText: string, variables: readonly Variable[]): string[] {
  * @param shown the variables with placeholders for their secrets, which stand in for the URLs that were given
  */
 export function applyCommand(options: InitOptions, shown: readonly Variable[], config = ''): string {
-  const redacted = (given: string | undefined, variable: string): string | undefined =>
-    given && shown.find(({ name }) => name === variable)?.value;
+  const redacted = (variable: string): string | undefined =>
+    shown.find(({ name }) => name === variable)?.value;
   const unless = (value: string, usual: string): string | undefined => (value === usual ? undefined : value);
-  const flags: Readonly<Record<string, string | readonly string[] | boolean | undefined>> = {
+  return commandOf('init', config, {
     url: options.url && shownUrl(options.url),
     table: options.table,
     'create-table': options.createTable,
@@ -78,12 +81,10 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[], c
     payload: options.payload,
     headers: options.headers,
     name: options.name,
-    redis: redacted(options.redis, 'REDIS_URL'),
+    redis: redacted('REDIS_URL'),
     'offsets-directory': options.offsetsDirectory,
-    webhook: redacted(options.webhook, 'WEBHOOK_URL'),
-    ...Object.fromEntries(
-      BROKER_NAMES.map((name) => [name, redacted(options[name], BROKERS[name].variable)]),
-    ),
+    webhook: redacted('WEBHOOK_URL'),
+    ...Object.fromEntries(BROKER_NAMES.map((name) => [name, redacted(BROKERS[name].variable)])),
     exchange: options.exchange,
     queue: options.queue,
     subject: options.subject,
@@ -96,12 +97,36 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[], c
     force: options.force,
     variables: options.variables,
     apply: true,
+  });
+}
+
+/** The flags that stand for the answers on a terminal, so that the next run arrives at the same config. */
+export function answersOf({ choice, relay }: Decision): Partial<InitOptions> {
+  const { create, table, mapping, name, prune } = choice;
+  return {
+    ...(create ? { createTable: true } : { table: [tableText(table)], id: fieldLabel(mapping.id) }),
+    ...(!create && { key: mapping.key.map(fieldLabel), payload: fieldLabel(mapping.payload ?? '') }),
+    ...(prune && { prune: prune.keep }),
+    ...relay?.options,
+    name,
   };
+}
+
+export function setupCommand({ url, variables }: InitOptions, config: string): string {
+  const named = config === DEFAULT_CONFIG_FILE ? undefined : config;
+  return commandOf('setup', config, { config: named, url: url && shownUrl(url), variables });
+}
+
+function commandOf(
+  command: string,
+  config: string,
+  flags: Readonly<Record<string, string | readonly string[] | boolean | undefined>>,
+): string {
   const words = Object.entries(flags).flatMap(([flag, value = false]) => {
     if (typeof value === 'boolean') return value ? [`--${flag}`] : [];
     return [value].flat().map((one) => `--${flag} ${shellText(one)}`);
   });
-  return `${programFor(config)} init ${words.join(' ')}`;
+  return [programFor(config), command, ...words].join(' ');
 }
 
 /** Always quotes, because placeholders contain shell metacharacters. */

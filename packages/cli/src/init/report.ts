@@ -1,12 +1,18 @@
 import type { Choice, Step, Survey, TableFacts } from '@strandline/source-kit/setup';
 import type { Component, ComponentFinding } from '../inspect/examine.js';
+import { frameworkNotes } from './application.js';
+import type { ConfigFile } from './config-file.js';
+import { configText } from './config-text.js';
+import { creationColumn } from './decide-prune.js';
 import type { Decision } from './decide.js';
 import type { Variable } from './env-text.js';
 import { fieldLabel } from './guess/field.js';
-import { isKeySure } from './guess/guess.js';
+import { isKeySure, outboxesAmong } from './guess/guess.js';
 import { keyLabel } from './guess/key.js';
-import type { GapChoice } from './guess/on-gap.js';
-import type { Preview } from './preview.js';
+import { chooseOnGap, type GapChoice } from './guess/on-gap.js';
+import type { Proposal } from './plan.js';
+import { previewOf, type Preview } from './preview.js';
+import { expectedTopology } from './relay.js';
 import type { SchemaAdvice } from './schema-tools/advice.js';
 import { tableText } from './table-text.js';
 import type { Written } from './write-files.js';
@@ -115,7 +121,55 @@ export function isUnproved({ check, found }: ComponentFinding): boolean {
   return ATTEMPT.test(check) && found.startsWith('could not be checked');
 }
 
-export function outboxReport(decision: Decision): InitReport['outbox'] {
+/**
+ * The report before any statement is planned.
+ *
+ * @param variable from which the config takes the role's URL
+ * @param hasStart the user has chosen the start, even if it is `now`
+ */
+export function reportOf(
+  { admin, survey, decision, store }: Proposal,
+  { name, isYaml }: ConfigFile,
+  variable: string,
+  hasStart: boolean,
+): InitReport {
+  const { choice, offsets, webhook, relay, key, candidate, tables } = decision;
+  const { flavour, version, user, tableCount, database } = survey;
+  const isOther = (table: TableFacts): boolean => tableText(table) !== tableText(choice.table);
+  const onGap = chooseOnGap(choice, candidate === null ? [] : [candidate.table, ...tables.filter(isOther)]);
+  const { deletesRows } = onGap;
+  const topology = relay && expectedTopology(relay);
+  const text = configText({
+    ...{ flavour, choice, offsets, variable, database, hasStart, isYaml, relay, key, deletesRows, onGap },
+    isStoreShared: store.schema === null,
+    // Beside a YAML config that is kept, no handler need be chosen, and the text is only an example.
+    webhook: webhook !== null || isYaml,
+    createdAt: creationColumn(tables),
+  });
+  return {
+    server: { flavour, version, target: admin.target, user, tables: tableCount },
+    notes: [...survey.notes, ...store.notes, ...(topology === null ? [] : [topology]), ...frameworkNotes()],
+    pipeline: choice.name,
+    outbox: outboxReport(decision),
+    preview: candidate === null ? null : previewOf(candidate.table, choice.mapping),
+    others: outboxesAmong(survey.tables)
+      .filter(({ table }) => !tables.includes(table))
+      .map(({ table, score }) => ({ table: tableText(table), score })),
+    history: { payloads: deletesRows },
+    prune: choice.prune ?? null,
+    onGap: { action: onGap.action, explanation: onGap.explanation },
+    config: { file: name, result: 'dry run', text },
+    steps: [],
+    application: [],
+    envFile: null,
+    variables: [],
+    checks: null,
+    complete: false,
+    next: [],
+  };
+}
+
+function outboxReport(decision: Decision): InitReport['outbox'] {
   const { choice, candidate, key } = decision;
   const { id, type, payload, headers } = choice.mapping;
   return {

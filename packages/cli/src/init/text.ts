@@ -1,8 +1,8 @@
+import { pasteable, strandline } from '@strandline/core';
 import { hasPassword, PASSWORD } from '@strandline/source-kit/setup';
 import type { Ansis } from 'ansis';
 import { examinationText, summaryText } from '../inspect/examination-text.js';
 import { amount, printable, printableLines, table } from '../output/text.js';
-import type { ConfigFile } from './config-file.js';
 import { DEFAULT_ENV_FILE } from './options.js';
 import type { Preview } from './preview.js';
 import { failuresOf, isOutstanding, type InitReport, type ReportedStep } from './report.js';
@@ -135,7 +135,6 @@ const RESULTS: Readonly<Record<InitReport['config']['result'], string>> = {
   written: 'was written.',
   overwritten: 'was overwritten.',
   same: 'is up to date.',
-  kept: 'exists with different content and was not changed. To replace it, including its handler, use --force, and --name with the name that its pipeline has now.',
   'dry run': 'would contain:',
 };
 
@@ -147,24 +146,17 @@ function envResultText(result: InitReport['config']['result']): string {
 }
 
 /** @param offsets their directory, if .gitignore lists it */
-export function filesText(
-  { config, envFile }: InitReport,
-  { isWritable, isYaml }: Pick<ConfigFile, 'isWritable' | 'isYaml'>,
-  offsets: string | null,
-  colors: Ansis,
-): string {
+export function filesText({ config, envFile }: InitReport, offsets: string | null, colors: Ansis): string {
   const dry = config.result === 'dry run' ? `\n${config.text}` : '';
-  const kept = isYaml
-    ? 'is kept. To replace it, name it with --out, add --force, and give --name the name that its pipeline has now.\n'
-    : 'is kept, because init does not write this format.\n';
-  const result = isWritable ? `${RESULTS[config.result]}\n${dry}` : kept;
+  const setup = pasteable(strandline('setup'), undefined).remedy;
+  const later = config.result === 'same' ? ` Once you have edited it, use ${setup} instead of init.` : '';
   const env =
     envFile === null ? '' : `${colors.bold(printable(envFile.file))} ${envResultText(envFile.result)}\n`;
   const ignored =
     offsets === null
       ? ''
       : `${colors.bold(printable(offsets))} is for the offsets, and is listed in .gitignore.\n`;
-  return `\n${colors.bold(printable(config.file))} ${result}${env}${ignored}`;
+  return `\n${colors.bold(printable(config.file))} ${RESULTS[config.result]}${printable(later)}\n${dry}${env}${ignored}`;
 }
 
 /**
@@ -191,8 +183,16 @@ export function passwordText(
     : `${generated}To run the statements yourself, replace ${choose}`;
 }
 
+/** @param starts sentences that say where the first start will begin */
+export function outcomeText(report: InitReport, starts: readonly string[], colors: Ansis): string {
+  const start = starts
+    .map((sentence) => `\n${colors.bold('First start')}  ${printable(sentence)}\n`)
+    .join('');
+  return checksText(report, colors) + start + applicationText(report, colors) + nextText(report, colors);
+}
+
 /** Lists the checks that did not pass. */
-export function checksText({ checks }: InitReport, colors: Ansis): string {
+function checksText({ checks }: InitReport, colors: Ansis): string {
   if (checks === null) return '';
   const { role, skipped, findings } = checks;
   if (skipped !== null) return `\n${colors.bold('Checks')}  not run, because ${printable(skipped)}\n`;
@@ -200,12 +200,8 @@ export function checksText({ checks }: InitReport, colors: Ansis): string {
   return `\n${examinationText(examination, colors, true)}  ${summaryText([examination])}`;
 }
 
-export function firstStartText(sentences: readonly string[], colors: Ansis): string {
-  return sentences.map((sentence) => `\n${colors.bold('First start')}  ${printable(sentence)}\n`).join('');
-}
-
 /** The code is not indented, so that it can be pasted into a Python file. */
-export function applicationText({ application }: InitReport, colors: Ansis): string {
+function applicationText({ application }: InitReport, colors: Ansis): string {
   return application
     .map(({ tool, why, text }, at) => {
       const title = tool === application[at - 1]?.tool ? '' : `\n${colors.bold(tool ?? 'Your application')}`;
@@ -215,7 +211,7 @@ export function applicationText({ application }: InitReport, colors: Ansis): str
     .join('');
 }
 
-export function nextText(report: InitReport, colors: Ansis): string {
+function nextText(report: InitReport, colors: Ansis): string {
   const commands = report.next.map((line) => `  ${printable(line)}\n`).join('');
   const [state, next] = [stateText(report), `\n${colors.bold('Next')}\n${commands}`];
   // The exit code can be 0 then, so the last line must say it.

@@ -5,13 +5,12 @@ import { withIgnored, withVariables, type Variable } from './env-text.js';
 import { replaceFile } from './replace-file.js';
 import { bytesOf, textOf } from './variables.js';
 
-export type Written = 'written' | 'overwritten' | 'same' | 'kept';
+export type Written = 'written' | 'overwritten' | 'same';
 
-/** Writes the config. A different existing config is kept unless `force` is set. Throws `CLI_INIT_FILE`. */
-export function writeConfig(file: string, text: string, force: boolean): Written {
+/** Throws `CLI_INIT_FILE`. */
+export function writeConfig(file: string, text: string): Written {
   const before = textOf(file);
   if (before === text) return 'same';
-  if (before !== '' && !force) return 'kept';
   replaceFile(file, edited(file, text));
   return before === '' ? 'written' : 'overwritten';
 }

@@ -2,8 +2,8 @@ import { databaseOf, StrandlineError, type IdentifiedDatabase, type SourceDataba
 import { SetupError, type ConnectionTarget, type Database } from '@strandline/source-kit/setup';
 import type { Configured } from '../init/configured.js';
 import { leadsTo, mayHaveSuffix, roleAt } from '../init/login-suffix.js';
-import { describeMistake, mistakenTables } from '../init/other-environment.js';
 import { createLog } from '../output/log.js';
+import { refuseMistakenTables } from './mistaken-tables.js';
 
 /* A set-up has two URLs, the administrator's and the config's. These checks keep it from acting on two environments at once. */
 
@@ -49,15 +49,11 @@ export async function checkNames(
   admin: ConnectionTarget,
   server: Database,
 ): Promise<void> {
-  const { database, settings, pipeline } = configured;
+  const { database, settings } = configured;
   const { database: name } = settings;
   if (database.kind !== admin.protocol || (name !== null && !admin.target.endsWith(`/${name}`)))
     throw otherDatabase(configured, admin, `the ${database.kind} database ${name ?? ''}`);
-  if (name === null || (pipeline.source.urlDatabase?.foreignTable ?? null) === null) return;
-  const tables = await mistakenTables(configured, name, server);
-  if (tables.length === 0) return;
-  const { problem, remedy } = describeMistake(configured, name, tables);
-  throw new SetupError('SETUP_TABLE', `${problem} Nothing was changed.`, remedy);
+  if (name !== null && database.kind === 'mysql') await refuseMistakenTables(configured, name, server);
 }
 
 /**

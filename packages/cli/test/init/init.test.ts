@@ -5,7 +5,7 @@ import { parseTarget } from '../../src/init/connection-url.js';
 import { shownAddress } from '../../src/init/relay.js';
 import { decide } from '../../src/init/decide.js';
 import type { InitOptions } from '../../src/init/options.js';
-import { applyCommand } from '../../src/init/next-commands.js';
+import { answersOf, applyCommand } from '../../src/init/next-commands.js';
 import { isProved } from '../../src/init/report.js';
 import { terminalAsker, type Answer, type Asker, type TextOptions } from '../../src/init/asker.js';
 import { variablesOf } from '../../src/init/variables.js';
@@ -195,6 +195,16 @@ describe('interactive prompts', () => {
     const { choice, key } = await decide(SURVEY, OPTIONS, asker);
     expect(choice.mapping.key).toEqual(['aggregate_type', 'aggregate_id']);
     expect(key.alternatives.map(({ columns }) => columns)).toEqual([['aggregate_id']]);
+  });
+
+  test.each([
+    [['another table', 'outbox_mails', 'another field', 'user_id, order_id', '', '', 'mails']],
+    [['create a new one', '', '', 'shop', 'yes']],
+  ])('are repeated as flags by the command that applies: %j', async (answers) => {
+    const asked = await decide(SURVEY, OPTIONS, new ScriptedAsker(...answers));
+    const flags = { ...OPTIONS, ...answersOf(asked) };
+    expect((await decide(SURVEY, flags, null)).choice).toEqual(asked.choice);
+    expect(applyCommand(flags, [])).toContain(`--name ${asked.choice.name}`);
   });
 
   test('are skipped for values given as flags', async () => {

@@ -66,7 +66,7 @@ test('a failed write leaves no temporary file, and its error names the file', ()
 test('an overwritten config keeps its mode', () => {
   using folder = tempFolder({ 'c.ts': 'old\n' });
   chmodSync(folder.file('c.ts'), 0o640);
-  expect(writeConfig(folder.file('c.ts'), 'new\n', true)).toBe('overwritten');
+  expect(writeConfig(folder.file('c.ts'), 'new\n')).toBe('overwritten');
   expect(readFileSync(folder.file('c.ts'), 'utf8')).toBe('new\n');
   expect(statSync(folder.file('c.ts')).mode & 0o777).toBe(0o640);
 });
@@ -82,7 +82,7 @@ function ignoredByGit(cwd: string, paths: readonly string[]): string[] {
 describe.each(SAVED_AS)('files saved with %s', (_, encode) => {
   test('are recognized as up to date', () => {
     using folder = tempFolder({ 'c.ts': encode('a\nb\n'), '.env': encode('DATABASE_URL=mine\n') });
-    expect(writeConfig(folder.file('c.ts'), 'a\nb\n', false)).toBe('same');
+    expect(writeConfig(folder.file('c.ts'), 'a\nb\n')).toBe('same');
     expect(writeEnvFile(folder.file('.env'), URL)).toBe('same');
   });
 

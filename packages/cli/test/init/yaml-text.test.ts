@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { readYaml } from '../../src/config/yaml/document.js';
 import { configText, type ConfigRequest } from '../../src/init/config-text.js';
-import { generatedPipeline, isGenerated, variablesIn } from '../../src/init/generated-pipeline.js';
+import { generatedPipeline } from '../../src/init/generated-pipeline.js';
 import { BROKER_NAMES, BROKERS, decideRelay } from '../../src/init/relay.js';
 
 const CHOICE: Choice = {
@@ -46,7 +46,6 @@ function expectSameOptions(changes: Partial<ConfigRequest>): string {
   expect(data, text).toEqual(optionsInCode(request));
   // Editors and Kubernetes tools read the file without knowing its references.
   expect(() => parse(text, { version: '1.1' }) as unknown).not.toThrow();
-  expect(isGenerated(text)).toBe(true);
   return text;
 }
 
@@ -55,7 +54,6 @@ test('a YAML config for a webhook states its concurrency, and does not declare r
   expect(text).toMatch(
     /\nconcurrency: 4\n#.*\nhandle:\n {2}webhook:\n {4}url: \$\{WEBHOOK_URL\}\n {4}secret: \S+\n$/,
   );
-  expect(variablesIn(text)).toEqual(['STRANDLINE_DATABASE_URL', 'WEBHOOK_URL', 'WEBHOOK_SECRET']);
 });
 
 test.each<[string, Partial<ConfigRequest>]>([
@@ -117,7 +115,6 @@ test.each(BROKER_NAMES)('the YAML for %s loads', async (broker) => {
   const { example, variable } = BROKERS[broker];
   const flags = { [broker]: example, start: 'now', role: 'strandline' } as const;
   const text = expectSameOptions({ webhook: false, relay: await decideRelay(broker, flags, 'orders', null) });
-  expect(variablesIn(text)).toEqual(['STRANDLINE_DATABASE_URL', variable]);
   const variables = { STRANDLINE_DATABASE_URL: 'postgres://a@127.0.0.1/a', [variable]: example };
   await using pipeline = await generatedPipeline(text, new Map(Object.entries(variables)));
   expect(pipeline.name).toBe('orders');

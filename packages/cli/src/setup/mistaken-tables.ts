@@ -1,0 +1,56 @@
+/*
+ * On MySQL and MariaDB, a config that names `shop.outbox` reads that table through the URL of any database. If the database
+ * `shop_staging` were set up for it, staging's user would get production's outbox, and take its events. Reading another database
+ * can also be intended, so `setup` objects only if this database has such a table itself, which the config does not read.
+ */
+import { formatTableName, TablePattern } from '@strandline/source-kit';
+import { SetupError, type Database } from '@strandline/source-kit/setup';
+import { ownDatabaseOf } from '@strandline/sql';
+import type { Configured } from '../init/configured.js';
+import { shellText } from '../init/env-text.js';
+
+/** Throws `SETUP_TABLE` if the config names tables that probably belong to another environment than `database`. */
+export async function refuseMistakenTables(
+  { name, settings, store }: Configured,
+  database: string,
+  server: Pick<Database, 'survey'>,
+): Promise<void> {
+  const tables = await mistakenTables(settings.tables, database, server);
+  if (tables.length === 0) return;
+  const others = tables.flatMap((table) => databaseOf(table) ?? []);
+  const prefix = `${formatTableName({ schema: null, name: database })}.`;
+  // These edits keep the other environment's pipeline as it is: its name, its offset and its SQL store.
+  const edits = [
+    ...tables.map(
+      (table) => `change '${table.text}' to '${table.inSchema(database).text.slice(prefix.length)}'`,
+    ),
+    ...(others.some((other) => store?.schema === ownDatabaseOf(other)) ? ['remove deadLetters'] : []),
+    ...(others.some((other) => store?.schema === other) ? ['remove the schema of deadLetters'] : []),
+  ];
+  const flags = settings.tables.map((table) => `--table ${shellText(table)}`).join(' ');
+  throw new SetupError(
+    'SETUP_TABLE',
+    `The pipeline ${name} reads ${tables.map(({ text }) => text).join(', ')}, although the database ${database} has its own table of that name. Nothing was changed.`,
+    `If ${database} is another environment, edit the config and run this command again: ${edits.join(', ')}. ` +
+      `If the pipeline is meant to read that table, give init --apply --name ${name} ${flags} --out unused.ts, and delete that file.`,
+  );
+}
+
+async function mistakenTables(
+  tables: readonly string[],
+  database: string,
+  server: Pick<Database, 'survey'>,
+): Promise<TablePattern[]> {
+  // The server may ignore the case of names.
+  const patterns = tables.map((table) => new TablePattern(table, database, true));
+  const foreign = patterns.filter((pattern) => !pattern.matchesSchema(database));
+  if (foreign.length === 0) return [];
+  const { matches } = await server.survey(foreign.map((pattern) => pattern.inSchema(database).text));
+  const unread = matches.filter((table) => !patterns.some((pattern) => pattern.matches(table)));
+  return foreign.filter((pattern) => unread.some((table) => pattern.inSchema(database).matches(table)));
+}
+
+/** Null if it has a wildcard. */
+function databaseOf({ like: { schema } }: TablePattern): string | null {
+  return schema.replaceAll(/!./g, '').includes('%') ? null : schema.replaceAll(/!(.)/g, '$1');
+}
