@@ -21,7 +21,8 @@ const LAYERS: Readonly<Record<string, string>> = {
 
   'packages/admin/src': '* api guard audit health live page errors.ts',
 
-  'packages/cli/src': 'main.ts commands admin setup init inspect command-kit config process output errors.ts',
+  'packages/cli/src':
+    'main.ts load-variables.ts commands admin setup init inspect command-kit config process output errors.ts',
 
   'packages/conformance/src': 'dead-letter-store history-store offset-store log-reader source *',
 

@@ -1,10 +1,9 @@
 import { readFileSync } from 'node:fs';
-import { amendInvocation, printable, setInvocation } from '@strandline/core/remedy';
+import { printable, setInvocation } from '@strandline/core/remedy';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { Command, CommanderError } from 'commander';
 import { programOf } from './command-kit/invocation.js';
-import { mayLoadEnvFile } from './command-kit/merely-reads.js';
-import type { PipelineFlags } from './command-kit/options.js';
+import { changesSomething } from './command-kit/merely-reads.js';
 import { refuseDroppedValues } from './command-kit/repeated-flags.js';
 import type { CommandRunner } from './command-kit/runner.js';
 import { exitCodes, exitCodesHelp, type ExitCode } from './process/exit-codes.js';
@@ -56,9 +55,9 @@ const COMMANDS: Readonly<Record<string, readonly CommandModule[]>> = {
 };
 
 const ENV_FILES_HELP = `
-Without --dotenv, if the source's variable is not set, run, doctor and the commands that change nothing load the first of
-.env.strandline and .env that has it. They refuse if the environment has another URL of the config that this file lacks or
-contradicts.
+Every command loads one env file before the config: that of --dotenv or, unless STRANDLINE_DATABASE_URL is set, the first of
+.env.strandline and .env that has this variable. It refuses a URL that is exported with another value than the file's, unless
+that is another login to the same database. A command that changes something first names its database on stderr.
 `;
 
 /** Runs the command with the arguments after its name; resolves with the exit code. */
@@ -77,12 +76,9 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
     first === '--version' || first === '-V' ? undefined : await addCommands(program, streams, first);
   program.hook('preAction', async (_, action) => {
     if (given === undefined) (await import('./process/crashes.js')).exitOnCrash();
-    // `health` loads no config, and `init` and `setup` have their own rules for env files.
-    if (runner === undefined || 'dotenv' in program.opts() || /^(init|setup|health)$/.test(action.name()))
-      return;
-    const { loaderFor } = await import('./config/env-files/loader.js');
-    // Loading takes a new process, which a command that shares this one cannot become.
-    runner.loader = await loaderFor(args, given === undefined && mayLoadEnvFile(action));
+    if (runner === undefined) return;
+    runner.changesSomething = changesSomething(action);
+    await (await import('./load-variables.js')).loadVariables(action, runner);
   });
   setInvocation({ program: programOf(), hasSeveral: false });
   try {
@@ -150,18 +146,9 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
       },
     })
     .showHelpAfterError('(run with --help for usage)')
-    .option(
-      '--dotenv <file>',
-      'load environment variables from a file; refuses if an exported address contradicts it',
-    );
-  return refuseDroppedValues(program)
-    .hook('preAction', async (_, action) => {
-      const { readDotenv } = await import('./config/dotenv.js');
-      const { config, dotenv, json } = action.optsWithGlobals<PipelineFlags>();
-      amendInvocation({ config, dotenv });
-      if (dotenv !== undefined) readDotenv(dotenv, streams, json);
-    })
-    .addHelpText('after', ENV_FILES_HELP + exitCodesHelp);
+    // The flag is not called --env-file, because Node 20 intercepts that anywhere on the command line.
+    .option('--dotenv <file>', 'the env file to load (default: .env.strandline or .env; see below)');
+  return refuseDroppedValues(program).addHelpText('after', ENV_FILES_HELP + exitCodesHelp);
 }
 
 function version(): string {

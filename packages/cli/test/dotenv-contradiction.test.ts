@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { afterEach, expect, test, vi } from 'vitest';
-import { contradicted } from '../src/config/env-files/addresses.js';
+import { refuseContradiction, type Variables } from '../src/config/contradiction.js';
 import { main } from '../src/main.js';
 import { tempFolder } from './temp-folder.js';
 
@@ -11,6 +11,13 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
+function contradicted(saved: Variables, exported: Variables): Promise<readonly string[]> {
+  return refuseContradiction('.env', saved, exported).then(
+    () => [],
+    (error: unknown) => /exported (.*?), so/.exec(String(error))?.[1]?.split(', ') ?? [String(error)],
+  );
+}
+
 async function strandline(...args: string[]) {
   let text = '';
   const output = { write: (more: string) => (text += more) };
@@ -19,7 +26,10 @@ async function strandline(...args: string[]) {
 
 test.each([
   ['SHOP', STAGING, PRODUCTION],
-  ['SHOP_URL', STAGING, ''],
+  ['SHOP_URL', STAGING, 'postgres://role:hunter2@db:5433/staging'],
+  ['SHOP_URL', STAGING, `${STAGING}?host=other`],
+  ['SHOP_URL', STAGING, 'mysql://role:hunter2@db/staging'],
+  ['HOOK', 'https://one:p@shop.invalid', 'https://two:p@shop.invalid'],
   ['SHOP_URL', 'postgres://role.one:p@pooler/postgres', 'postgres://role.two:p@pooler/postgres'],
   ['SHOP_URL', `${STAGING}?schema=one`, `${STAGING}?schema=two`],
   ['SHOP_URL', STAGING, `${STAGING}?sslmode=require&currentSchema=public_two`],
@@ -33,8 +43,8 @@ test.each([
   ['PGHOST', 'a', 'b'],
   ['DB_NAME', 'staging', 'production'],
   ['REDIS_PORT', '6379', '6380'],
-])('%s=%s is contradicted by %j', (name, saved, exported) => {
-  expect(contradicted({ [name]: saved }, { [name]: exported })).toEqual([name]);
+])('%s=%s is contradicted by %j', async (name, saved, exported) => {
+  expect(await contradicted({ [name]: saved }, { [name]: exported })).toEqual([name]);
 });
 
 test.each([
@@ -43,20 +53,25 @@ test.each([
   ['SHOP_URL', 'postgres://role.one:p.q@pooler/postgres', 'postgres://admin.one:r.s@pooler/postgres'],
   ['SHOP_URL', STAGING, `${STAGING}?schema=public`],
   ['SHOP_URL', 'postgres://shop:one@db', 'postgres://shop:two@db'],
+  ['SHOP_URL', STAGING, ''],
+  ['SHOP_URL', '', STAGING],
+  ['SHOP_URL', STAGING, 'postgres://admin@DB:5432/staging'],
+  ['SHOP_URL', 'mysql://role:p@db:3306/shop', 'jdbc:mariadb://db/shop?user=admin'],
+  ['REDIS_URL', 'redis://:one@cache/1', 'redis://admin:two@cache:6379/1'],
   ['LOG_LEVEL', 'info', 'debug'],
   ['PORT', '3000', '3001'],
   ['HTTPS_PROXY', 'http://a:3128', 'http://b:3128'],
-])('%s=%s is not contradicted by %j', (name, saved, exported) => {
-  expect(contradicted({ [name]: saved }, { [name]: exported })).toEqual([]);
+])('%s=%s is not contradicted by %j', async (name, saved, exported) => {
+  expect(await contradicted({ [name]: saved }, { [name]: exported })).toEqual([]);
 });
 
-test('a secret file stands for its content', () => {
+test('a secret file stands for its content', async () => {
   using files = tempFolder({ staging: STAGING, production: PRODUCTION });
   const saved = { SHOP_URL_FILE: files.file('staging') };
-  expect(contradicted(saved, { SHOP_URL: STAGING })).toEqual([]);
-  expect(contradicted(saved, { SHOP_URL: PRODUCTION })).toEqual(['SHOP_URL']);
-  expect(contradicted(saved, { SHOP_URL_FILE: files.file('production') })).toEqual(['SHOP_URL']);
-  expect(contradicted({ SHOP_URL: PRODUCTION }, saved)).toEqual(['SHOP_URL']);
+  expect(await contradicted(saved, { SHOP_URL: STAGING })).toEqual([]);
+  expect(await contradicted(saved, { SHOP_URL: PRODUCTION })).toEqual(['SHOP_URL']);
+  expect(await contradicted(saved, { SHOP_URL_FILE: files.file('production') })).toEqual(['SHOP_URL']);
+  expect(await contradicted({ SHOP_URL: PRODUCTION }, saved)).toEqual(['SHOP_URL']);
 });
 
 test.each([

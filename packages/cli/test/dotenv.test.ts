@@ -1,6 +1,19 @@
-import { decodeTextFile } from '@strandline/core';
-import { expect, test } from 'vitest';
-import { parseEnvFile } from '../src/config/dotenv.js';
+import { afterEach, expect, test, vi } from 'vitest';
+import { loadEnvFile } from '../src/config/dotenv.js';
+import { tempFolder } from './temp-folder.js';
+
+afterEach(() => {
+  vi.unstubAllGlobals();
+});
+
+async function load(content: string | Buffer, exported: Record<string, string> = {}) {
+  using files = tempFolder({ env: content });
+  const variables = { ...exported };
+  vi.stubGlobal('process', Object.create(process, { env: { value: variables } }));
+  const warnings: string[] = [];
+  await loadEnvFile(files.file('env'), (message) => warnings.push(message));
+  return { variables, lines: warnings.map((one) => Number(/line (\d+)/.exec(one)?.[1])) };
+}
 
 const LINES = [
   'A=1',
@@ -12,6 +25,7 @@ const LINES = [
   ' ',
   'last"',
   "URL='a#b=c'",
+  '# OLD=postgres://role:12#34@db',
 ];
 const VARIABLES = { A: '1', B: 'two', EMPTY: '', KEY: 'first\n \nlast', URL: 'a#b=c' };
 
@@ -20,14 +34,25 @@ test.each([
   ['a byte order mark and CRLF', Buffer.from(`\uFEFF${LINES.join('\r\n')}\r\n`)],
   ['CR', Buffer.from(LINES.join('\r'))],
   ['UTF-16', Buffer.from(`\uFEFF${LINES.join('\r\n')}`, 'utf16le')],
-])('an env file with %s loses no variable', (_, content) => {
-  const { variables, ignoredLines } = parseEnvFile(decodeTextFile(content));
-  expect(Object.fromEntries(variables)).toEqual(VARIABLES);
-  expect(ignoredLines).toEqual([]);
+])('an env file with %s loses no variable', async (_, content) => {
+  expect(await load(content)).toEqual({ variables: VARIABLES, lines: [] });
 });
 
-test('a line that is not an assignment is reported, and does not affect the next one', () => {
-  const { variables, ignoredLines } = parseEnvFile('A=1\nB: 2\nC=3\n');
-  expect(Object.fromEntries(variables)).toEqual({ A: '1', C: '3' });
-  expect(ignoredLines).toEqual([2]);
+test('a line that is not read whole is reported, and does not affect the next one', async () => {
+  expect(await load('A=1\nset B=2\nC=3\nPASSWORD=ab#cd\nD=4')).toEqual({
+    variables: { A: '1', C: '3', PASSWORD: 'ab', D: '4' },
+    lines: [2, 4],
+  });
+});
+
+test("a # in a URL's password is refused, and no part of it is shown", async () => {
+  const error = await load('A=1\nSHOP=postgres://role:8642#9753@db/shop').catch(String);
+  expect(error).toMatch(/line 2 .* has a # .*%23/);
+  expect(error).not.toMatch(/8642|9753/);
+});
+
+test('an exported variable takes precedence, also in its _FILE form, unless it is empty', async () => {
+  const exported = { A: 'exported', B_FILE: 'secret', C: '' };
+  const { variables } = await load('A=1\nB=2\nC=3', exported);
+  expect(variables).toEqual({ ...exported, C: '3' });
 });

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { mayLoadEnvFile } from '../src/command-kit/merely-reads.js';
+import { changesSomething } from '../src/command-kit/merely-reads.js';
 import { addCommands, createProgram } from '../src/main.js';
 
 async function leaves(): Promise<ReadonlyMap<string, Command>> {
@@ -15,29 +15,29 @@ async function leaves(): Promise<ReadonlyMap<string, Command>> {
   );
 }
 
-test('only run, doctor and the commands that merely read load an env file', async () => {
-  const loading = [...(await leaves())]
-    .filter(([, command]) => mayLoadEnvFile(command))
+test('every command counts as a change, except those that merely read', async () => {
+  const reading = [...(await leaves())]
+    .filter(([, command]) => !changesSomething(command))
     .map(([name]) => name);
-  expect(loading.join(', ')).toBe(
-    'doctor, run, status, tail, history, keys list, dead-letters list, dead-letters show, dead-letters export, verify, ' +
+  expect(reading.join(', ')).toBe(
+    'doctor, status, health, tail, history, keys list, dead-letters list, dead-letters show, dead-letters export, verify, ' +
       'bookmark list, bookmark show, offsets show, offsets list, offsets export, migrate',
   );
 });
 
 test.each([
-  ['verify', '--repair', false],
-  ['verify', '--failover', false],
-  ['verify', '--accept', false],
-  ['verify', '--accept-reformatted', false],
-  ['migrate', '--apply', false],
-  ['init', '--dry-run', false],
-  ['rebuild', '--dry-run', true],
-  ['replay', '--dry-run', true],
-  ['prune', '--dry-run', true],
-  ['destroy', '--dry-run', true],
-])('%s %s loads one: %s', async (name, flag, expected) => {
+  ['verify', '--repair', true],
+  ['verify', '--failover', true],
+  ['verify', '--accept', true],
+  ['verify', '--accept-reformatted', true],
+  ['migrate', '--apply', true],
+  ['setup', '--sql', false],
+  ['rebuild', '--dry-run', false],
+  ['replay', '--dry-run', false],
+  ['prune', '--dry-run', false],
+  ['destroy', '--dry-run', false],
+])('%s %s changes something: %s', async (name, flag, expected) => {
   const command = (await leaves()).get(name);
   command?.parseOptions([flag]);
-  expect(command && mayLoadEnvFile(command)).toBe(expected);
+  expect(command && changesSomething(command)).toBe(expected);
 });

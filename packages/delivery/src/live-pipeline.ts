@@ -19,7 +19,7 @@ import { LoginWatch } from './runners/login-watch.js';
 import { PartitionedRunner } from './runners/partitioned-runner.js';
 import { NO_RECOVERY, type Recovery } from './runners/recovery.js';
 import type { Runner } from './runners/runner.js';
-import { CHECK_ENVIRONMENT, hasTwin, isReserved, startedPipelines } from './runners/starts.js';
+import { ADDRESSES, CHECK_ENVIRONMENT, hasTwin, isReserved, startedPipelines } from './runners/starts.js';
 import type { InstanceDetails } from './status/instance-details.js';
 import { InstanceReporter, type InstanceView } from './status/instance-reporter.js';
 import type { KeyView } from './status/key-view.js';
@@ -129,6 +129,10 @@ export class LivePipeline {
 
   get source(): Source {
     return this.#config.source.given;
+  }
+
+  get [ADDRESSES](): readonly (string | undefined)[] {
+    return [this.#config.partitioned?.address, this.#config.deadLetters?.name];
   }
 
   get offsets(): PipelineOffsets {

@@ -71,6 +71,6 @@ export {
 } from './errors/kinds.js';
 export { errnoOf, mysqlErrorKind } from './errors/mysql.js';
 export { postgresErrorKind } from './errors/postgres.js';
-export { canonicalUrl, databaseKindOf, type DatabaseKind } from './url/application-url.js';
+export { canonicalUrl, databaseKindOf, schemasOfUrl, type DatabaseKind } from './url/application-url.js';
 export { parseUrl, withHosts } from './url/database-url.js';
 export { mysqlPoolOptions, postgresPoolOptions } from './url/pool-options.js';

@@ -83,22 +83,11 @@ describe('as process 1, a signal ends the command', () => {
     expect(command.stderr).toContain('heard');
   });
 
-  test('while a second process loads the config with an env file', async () => {
-    writeFileSync(folder.file('.env'), 'DATABASE_URL=postgres://localhost/shop\n');
-    writeFileSync(folder.file(CONFIG), `import { env } from 'strandline'; env('DATABASE_URL'); ${HANG}`);
-    const command = await asFirstProcess([...STRANDLINE, 'run']);
-    await command.says('loading');
-    signalFirstProcess(command, 'SIGTERM');
-    expect(await command.exitCode(), command.stderr).toBe(143);
-  });
-
-  test.each(['the environment', 'an env file'])('after a drain, with the URL in %s', async (place) => {
+  test('after a drain', async () => {
     await using db = await testDatabase();
     await db.pool.query(OUTBOX_TABLE);
     writeFileSync(folder.file(CONFIG), PIPELINE);
-    writeFileSync(folder.file('.env'), `DATABASE_URL=${db.url}\n`);
-    const env = place === 'an env file' ? {} : { DATABASE_URL: db.url };
-    const command = await asFirstProcess([...STRANDLINE, 'run'], env);
+    const command = await asFirstProcess([...STRANDLINE, 'run'], { DATABASE_URL: db.url });
     await command.says('ready: running');
     signalFirstProcess(command, 'SIGTERM');
     expect(await command.exitCode(), command.stderr).toBe(0);

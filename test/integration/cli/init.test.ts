@@ -6,7 +6,13 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { configNames } from '../../../packages/cli/src/config/find-config.js';
 import { loadConfig } from '../../../packages/cli/src/config/load-config.js';
 import { foreignTable, shop } from '../shared/foreign-outbox.js';
-import { BIN, runCommand, StrandlineCommand, type Answered } from '../shared/strandline-command.js';
+import {
+  ONLY_ITS_DATABASE,
+  BIN,
+  runCommand,
+  StrandlineCommand,
+  type Answered,
+} from '../shared/strandline-command.js';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -89,14 +95,17 @@ describe.each(CASES)('strandline init on %s, with a table as of %s', (kind, layo
     const args = ['init', '--url', db.url, '--role', db.role];
 
     const first = await strandline(...args, '--apply');
-    expect(first, first.stderr).toMatchObject({ code: 0, stderr: '' });
+    expect(first, first.stderr).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string,
+    });
     expect(first.stdout).toContain('npx strandline run');
     const env = folder.read('.env.strandline');
     expect(statSync('.env.strandline').mode & 0o777).toBe(0o600);
     expect(folder.read('.gitignore')).toBe('.env.strandline\n/offsets/\n');
 
     const second = await strandline(...args, '--apply', '--json');
-    expect(second).toMatchObject({ code: 0, stderr: '' });
+    expect(second).toMatchObject({ code: 0, stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string });
     expect(JSON.parse(second.stdout) as Report).toMatchObject({
       ...{ steps: adviceOn(kind), variables: [], config: { result: 'same' }, envFile: { result: 'same' } },
     });
@@ -179,7 +188,7 @@ describe('strandline init', () => {
     const args = ['init', '--url', db.url, '--role', db.role, '--apply', '--json'];
     const again = async (...flags: string[]): Promise<Report> => {
       const answer = await strandline(...args, ...flags);
-      expect(answer).toMatchObject({ code: 0, stderr: '' });
+      expect(answer).toMatchObject({ code: 0, stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string });
       return JSON.parse(answer.stdout) as Report;
     };
     await again('--out', 'strandline.config.mjs');
@@ -268,7 +277,7 @@ describe('strandline init', () => {
     await db.run(foreignTable('Rails', 'postgres').table);
     const gone = Object.assign(new Error('write EPIPE'), { code: 'EPIPE' });
     const ran = await runCommand(['init', '--url', db.url, '--role', db.role, '--apply'], gone);
-    expect(ran).toMatchObject({ code: 0, stderr: '' });
+    expect(ran).toMatchObject({ code: 0, stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string });
     expect(folder.read('strandline.config.ts')).toContain('outbox_events');
     vi.stubEnv('STRANDLINE_DATABASE_URL', urlIn(folder.read('.env.strandline')).href);
     const doctor = await strandline('doctor', '--json');

@@ -141,40 +141,61 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await init();
     await project('borrower');
     appendFileSync(folder.file(CONFIG), "env('HOOK_URL');");
-    appendFileSync(
-      folder.file('.env.strandline'),
-      'HOOK_URL=http://127.0.0.1:1\nUNUSED_URL=http://127.0.0.1:1\n',
-    );
+    appendFileSync(folder.file('.env.strandline'), 'HOOK_URL=http://127.0.0.1:1\n');
     const setup = (name: string, env = {}) => folder.ask(['setup', '--sql', '--url', server.url(name)], env);
     const refused = (text: string) => ({ code: 2, stderr: expect.stringContaining(text) as string });
-    const borrowing = refused('needs HOOK_URL, and .env.strandline is for another database');
+    const borrowing = refused('HOOK_URL is not set');
     const hook = { HOOK_URL: 'http://127.0.0.1:2' };
     expect(await setup('borrower')).toMatchObject(borrowing);
     expect(await folder.ask(['setup'], { STRANDLINE_DATABASE_URL: server.url('borrower') })).toMatchObject(
       borrowing,
     );
-    expect(await setup('borrower', hook)).toMatchObject({ code: 0, stderr: '' });
-    expect(await setup('lender')).toMatchObject({ code: 0, stderr: '' });
+    expect(await setup('borrower', hook)).toMatchObject({ code: 0 });
+    expect(await setup('lender')).toMatchObject({ code: 0 });
     expect(await setup('lender', hook)).toMatchObject(refused('contradicts the exported HOOK_URL'));
-    // The config's text does not show this variable.
-    appendFileSync(folder.file(CONFIG), "env('UNUSED' + '_URL');");
-    expect(await setup('borrower', hook)).toMatchObject(refused('UNUSED_URL is not set'));
+  });
+
+  test("setup does not give the default file's password to a server that it may not be for", async () => {
+    const { folder, configure, as } = await project('elsewhere');
+    await configure();
+    writeFileSync(
+      folder.file('.env.strandline'),
+      'STRANDLINE_DATABASE_URL=postgres://laptop:secret@127.0.0.1:1/elsewhere',
+    );
+    const { code, stderr } = await folder.ask(['setup', '--url', server.url('elsewhere')]);
+    expect([code, stderr]).toEqual([2, expect.stringContaining('has the URL of another server')]);
+    expect(await as(undefined, "select 1 from pg_roles where rolname = 'laptop'")).toEqual([]);
+  });
+
+  test('setup --variables loads that file instead of the default one', async () => {
+    const { folder, init, ends } = await project('first');
+    await init();
+    await project('second');
+    appendFileSync(folder.file(CONFIG), "console.log('hook', env('HOOK_URL'));");
+    appendFileSync(folder.file('.env.strandline'), 'HOOK_URL=http://127.0.0.1:1/first\n');
+    writeFileSync(folder.file('.env.qa'), 'STRANDLINE_DATABASE_URL=\nHOOK_URL=http://127.0.0.1:1/second\n');
+    const output = await ends(0, 'setup', '--url', server.url('second'), '--variables', '.env.qa');
+    expect(output).toContain('hook http://127.0.0.1:1/second');
+    expect(output).toContain('Give other commands --dotenv .env.qa.');
+    expect(await ends(0, 'pause', '--dotenv', '.env.qa')).toMatch(/acting on postgres:\S+\/second /);
+    expect(await ends(0, 'pause')).toMatch(/acting on postgres:\S+\/first /);
   });
 
   test("setup does not make an unexpanded reference a role's password", async () => {
     const { folder, configure, as } = await project('unexpanded');
     await configure();
-    const save = (database: string, password: string): void => {
+    const save = (database: string, password: string, file = '.env.qa'): void => {
       const url = server.url(database).replace(/\/\/[^@]*@/, () => `//unexpanded:${password}@`);
-      writeFileSync(folder.file('.env.qa'), `STRANDLINE_DATABASE_URL=${url}\n`);
+      writeFileSync(folder.file(file), `STRANDLINE_DATABASE_URL=${url}\n`);
     };
     const setup = (flag: string) => folder.ask(['setup', '--url', server.url('unexpanded'), flag, '.env.qa']);
     const refusal = { code: 2, stderr: expect.stringContaining('unexpanded reference') as string };
     save('unexpanded', '${PASSWORD}');
     expect(await setup('--dotenv')).toMatchObject(refusal);
-    // The password in the file of another database on this server is reused.
-    save('other', '${PASSWORD}');
     expect(await setup('--variables')).toMatchObject(refusal);
+    // The password in the default file of another database on this server is reused.
+    save('other', '${PASSWORD}', '.env.strandline');
+    expect(await folder.ask(['setup', '--url', server.url('unexpanded')])).toMatchObject(refusal);
     expect(await as(undefined, "select 1 from pg_roles where rolname = 'unexpanded'")).toEqual([]);
     save('unexpanded', '%24{PASSWORD}');
     expect(await setup('--dotenv')).toMatchObject({ code: 0 });

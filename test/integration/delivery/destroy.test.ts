@@ -24,6 +24,7 @@ import { describe, expect, test } from 'vitest';
 import { foreignTable, shop } from '../shared/foreign-outbox.js';
 import { InitFolder } from '../shared/init-folder.js';
 import { KafkaShop } from '../shared/kafka-shop.js';
+import { ONLY_ITS_DATABASE } from '../shared/strandline-command.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'k' };
 const outcomes = (items: Awaited<ReturnType<Pipeline['destroy']>>): string[] =>
@@ -66,7 +67,10 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     const done = await project.command('destroy', '--yes');
     // Only the publication is out of the role's reach.
     const denied = kind === 'postgres' ? 1 : 0;
-    expect(done, done.stderr).toMatchObject({ code: denied, stderr: '' });
+    expect(done, done.stderr).toMatchObject({
+      code: denied,
+      stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string,
+    });
     expect(done.stdout.match(/^denied .*/gm) ?? []).toHaveLength(denied);
     expect(readdirSync(project.offsetsDirectory)).toEqual([]);
     if (denied > 0) await db.run(/^ {2}(.*;)$/m.exec(done.stdout)?.[1] ?? 'no statement was printed');

@@ -1,6 +1,7 @@
 import { testDatabase, testMysqlDatabase, sourceKinds, type DatabaseKind } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { BadEventApp, type AppOptions } from '../shared/bad-event-app.js';
+import { ONLY_ITS_DATABASE } from '../shared/strandline-command.js';
 
 interface Stage {
   readonly app: BadEventApp;
@@ -48,11 +49,17 @@ describe.each(sourceKinds)('one undeliverable event on %s', (kind) => {
         expect(thrown.message).toContain("(id it's bad)");
         expect(thrown.message).not.toContain('secret');
         expect(app.handled).toEqual(['a1']);
-        expect(await app.follow(thrown, 'dead-letter')).toMatchObject({ code: 0, stderr: '' });
+        expect(await app.follow(thrown, 'dead-letter')).toMatchObject({
+          code: 0,
+          stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string,
+        });
 
         const keyless = await app.runUntilError();
         expect(keyless.code).toBe(`${prefix}_NULL_KEY`);
-        expect(await app.follow(keyless, 'skip')).toMatchObject({ code: 0, stderr: '' });
+        expect(await app.follow(keyless, 'skip')).toMatchObject({
+          code: 0,
+          stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string,
+        });
         expect((await app.follow(keyless, 'skip')).stderr).toContain('already settled');
 
         await app.runUntil(['a2']);

@@ -1,6 +1,7 @@
 import { testDatabase, testKafka } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
 import { BadEventApp } from '../shared/bad-event-app.js';
+import { ONLY_ITS_DATABASE } from '../shared/strandline-command.js';
 
 test('Kafka: the printed commands pass one undeliverable record and keep the rest of its partition', async () => {
   await using kafka = await testKafka();
@@ -26,10 +27,16 @@ test('Kafka: the printed commands pass one undeliverable record and keep the res
 
   const keyless = await app.runUntilError();
   expect(keyless).toMatchObject({ code: 'KAFKA_NULL_KEY', position: '1:2' });
-  expect(await app.follow(keyless, 'skip')).toMatchObject({ code: 0, stderr: '' });
+  expect(await app.follow(keyless, 'skip')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string,
+  });
   const binary = await app.runUntilError();
   expect(binary.message).toContain(id(3));
-  expect(await app.follow(binary, 'dead-letter')).toMatchObject({ code: 0, stderr: '' });
+  expect(await app.follow(binary, 'dead-letter')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(ONLY_ITS_DATABASE) as string,
+  });
 
   await app.use((pipeline) => pipeline.control.release('held'));
   await app.runUntil([id(0), id(4)]);

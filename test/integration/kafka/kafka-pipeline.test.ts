@@ -276,7 +276,8 @@ describe('a pipeline on a topic of Kafka', () => {
     /** What it writes when it has done what it was asked for. */
     const says = async (...args: string[]): Promise<string> => {
       const { code, stdout, stderr } = await folder.ask(args);
-      expect({ args, code, stderr }).toEqual({ args, code: 0, stderr: '' });
+      const rest = stderr.replace(/^strandline: acting on kafka:.*\n/, '');
+      expect({ args, code, rest }).toEqual({ args, code: 0, rest: '' });
       return stdout;
     };
 

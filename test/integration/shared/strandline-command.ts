@@ -35,6 +35,9 @@ export interface Answered {
   readonly stderr: string;
 }
 
+/** The stderr of a command that changes something, and has no other message. */
+export const ONLY_ITS_DATABASE = /^(strandline: loaded .*\n)?strandline: acting on .*\n$/;
+
 /**
  * Runs the command in this process, without a terminal.
  *

@@ -50,7 +50,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline offsets and bookmark o
 
       const refused = await shop.command('offsets', 'set', 'deploy', '--yes');
       expect(refused.code).toBe(1);
-      expect(refused.stderr).toMatch(/^strandline: PIPELINE_RUNNING \(pipeline orders\)\n.*process \d+ on /);
+      expect(refused.stderr).toMatch(/^strandline: PIPELINE_RUNNING \(pipeline orders\)\n.*process \d+ on /m);
       await shop.stop();
       const before = await shop.json<Shown>('offsets', 'show');
       expect(before.log?.reachable).toBe(true);

@@ -5,12 +5,10 @@ type Flags = Readonly<Record<string, unknown>>;
 const always = (): boolean => true;
 const isDryRun = ({ dryRun }: Flags): boolean => dryRun === true;
 
-/**
- * The commands that may load an env file by themselves: `run`, `doctor`, and those that merely read. An operator who has forgotten to
- * export production's URL must not change another environment instead, so any command that is not listed needs `--dotenv`.
- */
-const MAY_LOAD: Readonly<Record<string, (flags: Flags) => boolean>> = {
-  run: always,
+/** The commands that merely read, at least with some flags. Any other counts as a change, and so names its database before it acts. */
+const MERELY_READS: Readonly<Record<string, (flags: Flags) => boolean>> = {
+  health: always,
+  init: isDryRun,
   doctor: always,
   status: always,
   tail: always,
@@ -27,6 +25,7 @@ const MAY_LOAD: Readonly<Record<string, (flags: Flags) => boolean>> = {
   verify: ({ repair, failover, accept, acceptReformatted }) =>
     (repair ?? failover ?? accept ?? acceptReformatted) === undefined,
   migrate: ({ apply }) => apply === undefined,
+  setup: ({ sql }) => sql === true,
   rebuild: isDryRun,
   replay: isDryRun,
   prune: isDryRun,
@@ -34,8 +33,8 @@ const MAY_LOAD: Readonly<Record<string, (flags: Flags) => boolean>> = {
   destroy: isDryRun,
 };
 
-export function mayLoadEnvFile(command: Command): boolean {
-  return MAY_LOAD[pathOf(command).join(' ')]?.(command.opts()) ?? false;
+export function changesSomething(command: Command): boolean {
+  return MERELY_READS[pathOf(command).join(' ')]?.(command.opts()) !== true;
 }
 
 function pathOf(command: Command): string[] {

@@ -1,18 +1,13 @@
 import { CHECK_ENVIRONMENT } from '@strandline/delivery/starts';
 import type { Pipeline } from '@strandline/pipeline';
 import { requireCapability, type Capability } from '../config/capabilities.js';
+import { actingOn } from './acting-on.js';
 import { mustBeConfirmable } from './confirm.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { setDefaultLevel } from '../output/log.js';
 import type { PipelineFlags } from './options.js';
 import { describeError } from '../output/print-error.js';
-import {
-  choosePipeline,
-  readConfig,
-  type ConfigLoader,
-  type ReadConfig,
-  type Report,
-} from '../config/read-config.js';
+import { choosePipeline, readConfig, type ReadConfig, type Report } from '../config/read-config.js';
 import { notify, type Streams } from '../output/streams.js';
 
 /** How a command uses the config. If a requirement is not met, the command exits with the usage code. */
@@ -50,8 +45,12 @@ export type Action<Client> = (
 export class CommandRunner {
   readonly streams: Streams;
   exitCode: ExitCode = exitCodes.stopped;
-  /** Undefined if no env file is to be considered. */
-  loader: ConfigLoader | undefined;
+  /** Whether the command names its database before it acts. */
+  changesSomething = false;
+  /** The env file that was loaded, if any. */
+  envFile: string | undefined;
+  /** What `run` has to say about that file once it has a log. */
+  readonly notices: (readonly [level: 'info' | 'warn', message: string])[] = [];
 
   constructor(streams: Streams) {
     this.streams = streams;
@@ -77,12 +76,7 @@ export class CommandRunner {
       return;
     }
     if (spec.keepLogLevel !== true) setDefaultLevel('warn');
-    const config = await readConfig(
-      options.config,
-      report,
-      notify.bind(undefined, streams.stderr),
-      this.loader,
-    );
+    const config = await readConfig(options.config, report, notify.bind(undefined, streams.stderr));
     if (config === null) return;
     let pipelines: Selection;
     let client: NonNullable<Pipeline[K]>;
@@ -94,6 +88,7 @@ export class CommandRunner {
       return;
     }
 
+    if (this.changesSomething) for (const line of actingOn(pipelines)) notify(streams.stderr, line);
     // The pipelines that an error may concern.
     let concerned: Selection = pipelines;
     try {

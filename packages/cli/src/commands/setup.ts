@@ -1,4 +1,3 @@
-import { amendInvocation } from '@strandline/core/remedy';
 import path from 'node:path';
 import type { Pipeline } from '@strandline/pipeline';
 import { SetupError } from '@strandline/source-kit/setup';
@@ -6,11 +5,10 @@ import { Option, type Command } from 'commander';
 import { confirm, mustBeConfirmable } from '../command-kit/confirm.js';
 import { withJson, withPipeline, withYes, type PipelineFlags } from '../command-kit/options.js';
 import type { CommandRunner } from '../command-kit/runner.js';
-import { needsNoFlag } from '../config/env-files/env-file.js';
 import { findConfig } from '../config/find-config.js';
 import { configuredOf } from '../init/configured.js';
 import { shownUrl } from '../init/connection-url.js';
-import { DEFAULT_ENV_FILE, ROLE_VARIABLE } from '../init/options.js';
+import { DEFAULT_ENV_FILE } from '../init/options.js';
 import { isOfDatabase } from '../init/report.js';
 import { writeEnvFile } from '../init/write-files.js';
 import { examinationText } from '../inspect/examination-text.js';
@@ -45,7 +43,8 @@ It also draws the starting line of a new pipeline, whose first start delivers ev
 A repeated set-up does not move the line.
 
 The role and its password are those in STRANDLINE_DATABASE_URL. If that is not set, they come from the env file, or are
-generated and saved there. The file's other variables are used only if it is not another database's file.
+generated and saved there. Without --dotenv, setup loads the file of --variables. It leaves out the default,
+.env.strandline, if that is for a database of another name than the administrator's.
 
 --reset is for a database that was recreated or copied for development or tests. It discards the progress, dead letters and
 history that the pipelines have in this database: all of them, or the one that --pipeline names. It first shows what each would
@@ -95,15 +94,13 @@ export function addSetup(program: Command, runner: CommandRunner): void {
       let logins: Logins;
       try {
         const file = findConfig(flags.config, process.cwd(), () => undefined);
-        logins = await findLogins(file, flags.variables, flags.url, flags.sql === true);
+        logins = await findLogins(file, flags, runner.envFile);
       } catch (error) {
         runner.streams.stderr.write(describeError(error, { verbose: flags.verbose === true }));
         runner.exitCode =
           error instanceof SetupError && error.code !== 'SETUP_URL' ? exitCodes.fault : exitCodes.usage;
         return;
       }
-      // A command that changes something reads no env file unless it is told to.
-      if (logins.isInFile) amendInvocation({ dotenv: flags.variables });
       const spec = { allPipelines: true, checksEnvironment: true } as const;
       await runner.run(flags, spec, ({ streams }, pipelines) => run(pipelines, logins, flags, streams));
     });
@@ -227,8 +224,8 @@ function lastLine(
 
 /** Returns a sentence that says how the pipeline gets its URL. */
 function saveLogin(
-  { variable, chosen, maySave }: Logins & { readonly chosen: object },
-  { variables: file, config }: SetupFlags,
+  { variable, chosen, maySave, needsFlag }: Logins & { readonly chosen: object },
+  { variables: file }: SetupFlags,
 ): string {
   const shown = `${variable}=${shownUrl(chosen.url)}`;
   if (!chosen.hasPassword)
@@ -236,16 +233,6 @@ function saveLogin(
   if (!maySave)
     return `${file} is for another database, and was not changed. Here the pipeline needs ${shown}, with the same password.`;
   writeEnvFile(path.resolve(file), [{ name: variable, value: chosen.url }]);
-  // This command has set the role's variable itself. In an older config it is DATABASE_URL, which the shell may have too.
-  const exported = { ...process.env, [ROLE_VARIABLE]: undefined };
-  const isFound = needsNoFlag(
-    file,
-    variable,
-    findConfig(config, process.cwd(), () => undefined),
-    exported,
-  );
-  const others = isFound
-    ? 'The commands run and doctor, and those that only read, load it. Give the others'
-    : 'Give other commands';
-  return `${file} has the role's URL. It has mode 0600 and is listed in .gitignore. ${others} --dotenv ${file}.`;
+  const others = needsFlag ? `Give other commands --dotenv ${file}.` : 'Other commands load it.';
+  return `${file} has the role's URL. It has mode 0600 and is listed in .gitignore. ${others}`;
 }

@@ -1,66 +1,82 @@
-import { parseEnv } from 'node:util';
+/*
+ * Every command loads one env file, once, before the config. It is the file of `--dotenv`. Without that flag, and unless the role's
+ * variable is set, it is the first default file that has this variable. Exported variables take precedence over the file.
+ */
+import { readFileSync, statSync } from 'node:fs';
+import { StrandlineError } from '@strandline/core';
 import { readTextFile } from '@strandline/core/files';
-import { CommanderError } from 'commander';
+import { parse } from 'dotenv';
 import { CliError } from '../errors.js';
-import { exitCodes } from '../process/exit-codes.js';
-import { describeError } from '../output/print-error.js';
-import { notify, type Streams } from '../output/streams.js';
-import { refuseContradiction } from './env-files/contradiction.js';
+import { refuseContradiction, type Variables } from './contradiction.js';
+import type { Warn } from './find-config.js';
 
-/** An assignment, whose quoted value may span lines, or any other line that is neither blank nor a comment. */
-const ENTRY =
-  /^[^\S\n]*(?:(?:export[^\S\n]+)?([^\s=#]+)[^\S\n]*=[^\S\n]*("[^"]*"|'[^']*'|`[^`]*`|[^\n]*)|[^\s#])[^\n]*/gm;
+/** The variable with the role's URL in a new config. DATABASE_URL is the application's, and the handler's client reads it. */
+export const ROLE_VARIABLE = 'STRANDLINE_DATABASE_URL';
+export const ENV_FILES = ['.env.strandline', '.env'] as const;
 
-interface EnvFile {
-  readonly variables: ReadonlyMap<string, string>;
-  /** The numbers of the lines that are not assignments. */
-  readonly ignoredLines: readonly number[];
+/** A blank line, a comment, or an assignment whose value no `#` cuts short. */
+const PLAIN_LINE = /^\s*(#|$|(export\s+)?[\w.-]+\s*(=|:\s)(?![^'"`#]*[^\s'"`#]#))/;
+/** Without quotes, `postgres://role:12#34@db` would end before the `#`, and messages would show 12 as the port. */
+const CUT_LOGIN = /^[^#'"`]*:\/\/[^\s@#]*#\S*@/;
+
+/** The names that this process has from its env file. */
+const loaded = new Set<string>();
+
+/** The environment in which the command was started. */
+export function exportedVariables(): Variables {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !loaded.has(name)));
 }
 
-/**
- * Reads values as Node's `--env-file` does. Node gets one assignment at a time, because it takes a whitespace-only or
- * malformed line for the start of the next variable's name.
- */
-export function parseEnvFile(text: string): EnvFile {
-  const variables = new Map<string, string>();
-  const ignoredLines: number[] = [];
-  for (const { 1: name, 2: value = '', index } of text.matchAll(ENTRY)) {
-    if (name === undefined) ignoredLines.push(text.slice(0, index).split('\n').length);
-    else variables.set(name, parseEnv(`VALUE=${value}\n`)['VALUE'] ?? '');
+/** As for `env()`, the `_FILE` form counts, and an empty value does not. */
+export function isSet(variables: Variables, name: string): boolean {
+  return `${variables[name] ?? ''}${variables[`${name}_FILE`] ?? ''}`.trim() !== '';
+}
+
+/** The file that a command loads without `--dotenv`, if any. */
+export function defaultEnvFile(exported: Variables, warn?: Warn): string | undefined {
+  if (isSet(exported, ROLE_VARIABLE)) return undefined;
+  for (const file of ENV_FILES) {
+    try {
+      // In a Python project, `.env` is often a directory.
+      if (statSync(file, { throwIfNoEntry: false })?.isDirectory() !== false) continue;
+      // `readTextFile` objects to a wrong encoding, which does not matter in a file that is not ours. The NULs are those of UTF-16.
+      if (!readFileSync(file, 'latin1').replaceAll('\0', '').includes(ROLE_VARIABLE)) continue;
+      if (isSet(parse(readTextFile(file)), ROLE_VARIABLE)) return file;
+    } catch {
+      // The next file may be another environment's. This is no error, because a service manager may have exported this one.
+      warn?.(`${file} cannot be read, so no env file is loaded.`);
+      return undefined;
+    }
   }
-  return { variables, ignoredLines };
-}
-
-export function ignoredLine(line: number, file: string): string {
-  return `ignoring line ${String(line)} of ${file}, which is not NAME=value.`;
-}
-
-/** Turns the assignments of these variables into comments. */
-export function commentOut(text: string, names: readonly string[]): string {
-  return text.replaceAll(ENTRY, (entry, name: string | undefined) =>
-    name !== undefined && names.includes(name) ? entry.replaceAll(/^(?=.)/gm, '# ') : entry,
-  );
+  return undefined;
 }
 
 /**
- * Sets the variables of an env file that the environment does not have, and ends the command if an exported address contradicts it.
- * The flag is not called --env-file, because Node 20 intercepts that anywhere on the command line.
- *
- * @param file as it was typed
+ * Sets the file's variables that are unset. Throws `CLI_FILE` and `PIPELINE_CONFIG`. The parser is dotenv's, because that of Node 20
+ * loses the variable after a line with only spaces.
  */
-export function readDotenv(
-  file: string,
-  { stderr }: Pick<Streams, 'stderr'>,
-  json: boolean | undefined,
-): void {
-  try {
-    const { variables, ignoredLines } = parseEnvFile(textOf(file));
-    for (const line of ignoredLines) notify(stderr, ignoredLine(line, file));
-    refuseContradiction(file, Object.fromEntries(variables), process.env);
-    for (const [name, value] of variables) process.env[name] ??= value;
-  } catch (error) {
-    stderr.write(describeError(error, { verbose: false, json }));
-    throw new CommanderError(exitCodes.usage, 'strandline.dotenv', 'The env file was refused.');
+export async function loadEnvFile(file: string, warn: Warn): Promise<void> {
+  const text = textOf(file);
+  const variables = parse(text);
+  for (const [index, line] of text.split('\n').entries()) {
+    const isInValue = (value: string): boolean =>
+      value.includes('\n') && value.includes(line.replace(/['"`]\s*(#.*)?$/, ''));
+    if (PLAIN_LINE.test(line) || Object.values(variables).some(isInValue)) continue;
+    const where = `line ${String(index + 1)} of ${file}`;
+    if (CUT_LOGIN.test(line))
+      throw new StrandlineError(
+        'PIPELINE_CONFIG',
+        `The URL in ${where} has a # in its login, where it would begin a comment.`,
+        'Write that # as %23.',
+      );
+    warn(`ignoring ${where}, or its end. Write NAME=value, and quote a value that contains #.`);
+  }
+  const exported = { ...process.env };
+  await refuseContradiction(file, variables, exported);
+  for (const [name, value] of Object.entries(variables)) {
+    if (isSet(exported, name)) continue;
+    process.env[name] = value;
+    loaded.add(name);
   }
 }
 
@@ -68,11 +84,8 @@ function textOf(file: string): string {
   try {
     return readTextFile(file);
   } catch (cause) {
-    throw new CliError(
-      'CLI_FILE',
-      `${file} cannot be read.`,
-      'Correct the path after --dotenv. In a new clone, strandline setup writes .env.strandline.',
-      { cause },
-    );
+    const remedy =
+      'Correct the path after --dotenv. In a new clone, strandline setup writes .env.strandline.';
+    throw new CliError('CLI_FILE', `${file} cannot be read.`, remedy, { cause });
   }
 }

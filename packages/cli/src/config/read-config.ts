@@ -7,13 +7,6 @@ import { findConfig, type Warn } from './find-config.js';
 /** Prints an error, with the pipeline or file that it concerns. */
 export type Report = (error: unknown, where?: string, pipeline?: string) => void;
 
-/** Stands between a command and its config, to find the config's variables in an env file. */
-export type ConfigLoader = (
-  file: string,
-  load: () => Promise<readonly Pipeline[]>,
-  output: { readonly report: Report; readonly warn: Warn; readonly inform: Warn },
-) => Promise<readonly Pipeline[]>;
-
 export interface ReadConfig {
   readonly file: string;
   readonly pipelines: readonly Pipeline[];
@@ -28,15 +21,13 @@ export async function readConfig(
   given: string | undefined,
   report: Report,
   warn: Warn,
-  loader: ConfigLoader = (_, load) => load(),
-  inform: Warn = warn,
 ): Promise<ReadConfig | null> {
   let file: string | undefined;
   try {
     file = findConfig(given, process.cwd(), warn);
     // Imported lazily, because `health` and `init` read no config.
     const { loadConfig } = await import('./load-config.js');
-    const pipelines = await loader(file, loadConfig.bind(undefined, file, warn), { report, warn, inform });
+    const pipelines = await loadConfig(file, warn);
     const urlOf = ({ source }: Pipeline): string | null | undefined => databaseOf(source)?.settings().url;
     const urls = new Set(pipelines.map(urlOf));
     amendInvocation({
@@ -48,8 +39,8 @@ export async function readConfig(
     });
     return { file, pipelines };
   } catch (error) {
-    // The errors of this package name the file themselves. One may come from another process, without its class.
-    report(error, error instanceof Error && error.name === 'CliError' ? undefined : file);
+    // The errors of this package name the file themselves.
+    report(error, error instanceof CliError ? undefined : file);
     return null;
   }
 }

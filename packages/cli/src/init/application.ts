@@ -12,7 +12,10 @@ import {
   type Step,
 } from '@strandline/source-kit/setup';
 import { quoteName } from '@strandline/sql';
-import { isFile } from '../config/find-config.js';
+import { valueOf, type Variables } from '../config/contradiction.js';
+import { defaultEnvFile, ENV_FILES, exportedVariables, isSet, ROLE_VARIABLE } from '../config/dotenv.js';
+import { isFile, type Warn } from '../config/find-config.js';
+import { databaseIn } from '../config/same-database.js';
 import { loginOf, relationTo } from './connection-url.js';
 import { valueIn } from './env-text.js';
 import { loginAt, roleAt } from './login-suffix.js';
@@ -23,6 +26,41 @@ const NEXT_CONFIGS = ['next.config.ts', 'next.config.mjs', 'next.config.js'];
 /** The application's DATABASE_URL in its env file; null if it has none. */
 export function urlInDotenv(file = '.env'): string | null {
   return isFile(path.resolve(file)) ? valueIn(textOf(path.resolve(file)), 'DATABASE_URL') : null;
+}
+
+/**
+ * The env file that `init` and `setup` load without `--dotenv`. They write the role's URL to a file, so that one need not have it yet.
+ * `.env.strandline` is left out if it is for a database of another name than the administrator's: with its REDIS_URL, a reset of the
+ * test database could discard another environment's offset.
+ *
+ * @param named the file of `--variables`
+ */
+export function envFileOfSetup(
+  named: string | undefined,
+  url: string | undefined,
+  warn: Warn,
+): string | undefined {
+  if (named === undefined && isSet(process.env, ROLE_VARIABLE)) return undefined;
+  const file = named ?? defaultEnvFile(process.env, warn) ?? ENV_FILES[0];
+  if (!isFile(path.resolve(file))) return undefined;
+  // Beside `.env`, a new `.env.strandline` would become every command's default.
+  if (named !== undefined || file !== ENV_FILES[0]) return file;
+  const text = textOf(path.resolve(file));
+  const saved = databaseIn(valueIn(text, ROLE_VARIABLE) ?? valueIn(text, 'DATABASE_URL') ?? '');
+  const admin = databaseIn(
+    url ?? (valueOf(process.env, 'DATABASE_URL') || valueIn(text, 'DATABASE_URL')) ?? urlInDotenv() ?? '',
+  );
+  return saved === null || admin === null || saved.name === admin.name ? file : undefined;
+}
+
+/** Whether other commands load this file only with `--dotenv`, once it has the role's URL in `variable`. */
+export function needsFlag(
+  file: string,
+  variable: string,
+  exported: Variables = exportedVariables(),
+): boolean {
+  if (variable !== ROLE_VARIABLE || isSet(exported, variable)) return true;
+  return ![ENV_FILES[0], defaultEnvFile(exported) ?? ENV_FILES[1]].includes(path.relative('', file));
 }
 
 /**

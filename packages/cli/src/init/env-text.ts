@@ -1,14 +1,26 @@
 import { shellWord } from '@strandline/core/remedy';
-import { parseEnvFile } from '../config/dotenv.js';
+import { parse } from 'dotenv';
+import { valueOf } from '../config/contradiction.js';
 
 export interface Variable {
   readonly name: string;
   readonly value: string;
 }
 
-/** The value of a variable in the text of an env file, as `--dotenv` reads it, or null if it is not set. */
+/** The value of a variable in the text of an env file, or in the file that its `_FILE` form names. Null if it is unset or empty. */
 export function valueIn(text: string, name: string): string | null {
-  return parseEnvFile(text).variables.get(name) ?? null;
+  return valueOf(parse(text), name) || null;
+}
+
+/** An assignment, whose quoted value may span lines. */
+const ASSIGNMENT =
+  /^[^\S\n]*(?:export[^\S\n]+)?([\w.-]+)[^\S\n]*[=:][^\S\n]*(?:"[^"]*"|'[^']*'|`[^`]*`)?.*/gm;
+
+/** Turns the assignments of these variables into comments. */
+export function commentOut(text: string, names: readonly string[]): string {
+  return text.replaceAll(ASSIGNMENT, (entry, name: string) =>
+    names.includes(name.replace(/_FILE$/, '')) ? entry.replaceAll(/^(?=.)/gm, '# ') : entry,
+  );
 }
 
 /** Whether the text gives the variable a different value. */

@@ -7,6 +7,7 @@ import { CliError } from '../errors.js';
 import { styled } from '../output/escaping.js';
 import { colorsFor, notify, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
+import { needsFlag } from './application.js';
 import type { Applied } from './apply.js';
 import { askTarget } from './ask-target.js';
 import { chooseConfigFile, isSameConfig, keepConfig, type ConfigFile } from './config-file.js';
@@ -66,6 +67,8 @@ export async function init(
   const isOther = out.isKept && !isSameConfig(out.text, proposed.config.text);
   if (isOther && mustMatch) return keepConfig(out, flags, streams);
 
+  if (flags.dryRun !== true)
+    notify(streams.stderr, `acting on ${connection.protocol}://${connection.target}`);
   const plan = await planInit(proposal);
   const steps = plan.steps.map((step) => ({ ...step, done: false }));
   const planned = { ...proposed, steps, application: applicationAdvice(plan) };
@@ -88,7 +91,8 @@ export async function init(
     variable,
   });
   const files = writeFiles(flags, out, planned.config.text, envName, variables);
-  if (files.envFile !== null) amendInvocation({ dotenv: files.envFile.file });
+  if (files.envFile !== null && needsFlag(files.envFile.file, variable))
+    amendInvocation({ dotenv: files.envFile.file });
   searchConfig(process.cwd(), notify.bind(undefined, streams.stderr));
   const ignored = ignoredOffsets(decision, files);
   const tsconfig =

@@ -1,7 +1,8 @@
 import path from 'node:path';
 import { programOf } from '../command-kit/invocation.js';
 import { isYamlFile } from '../config/yaml/file-name.js';
-import { needsNoFlag } from '../config/env-files/env-file.js';
+import { exportedVariables } from '../config/dotenv.js';
+import { needsFlag } from './application.js';
 import { shownUrl } from './connection-url.js';
 import type { Decision } from './decide.js';
 import { shellText, valueIn, type Variable } from './env-text.js';
@@ -38,11 +39,11 @@ export function nextCommands(
   const toUnset = inTheWay(text, variables);
   const toSet = variables.filter(({ name }) => valueIn(text, name) === null);
   const exported = {
-    ...process.env,
+    ...exportedVariables(),
     ...Object.fromEntries(toUnset.map((name) => [name, undefined])),
     ...Object.fromEntries(toSet.map(({ name, value }) => [name, value])),
   };
-  const isNamed = envFile !== null && !needsNoFlag(envFile, variables[0]?.name ?? '', out, exported);
+  const isNamed = envFile !== null && needsFlag(envFile, variables[0]?.name ?? '', exported);
   const config = out === DEFAULT_CONFIG_FILE ? '' : ` --config ${shellText(out)}`;
   const where = isNamed ? `${config} --dotenv ${shellText(envFile)}` : config;
   return [
@@ -58,7 +59,7 @@ function inTheWay(envText: string, variables: readonly Variable[]): string[] {
   return variables.flatMap(({ name }) => {
     const own = valueIn(envText, name);
     if (own === null || !/_(URL|ARN|TOPIC)$/.test(name)) return [];
-    return [name, `${name}_FILE`].filter((one) => ![undefined, own].includes(process.env[one]));
+    return [name, `${name}_FILE`].filter((one) => ![undefined, own].includes(exportedVariables()[one]));
   });
 }
 

@@ -1,7 +1,7 @@
 import type { Start } from '@strandline/source-kit/setup';
 import { Option, type Command } from 'commander';
 
-export { ROLE_VARIABLE } from '../config/env-files/addresses.js';
+export { ROLE_VARIABLE } from '../config/dotenv.js';
 
 export interface InitOptions {
   readonly url?: string;

@@ -1,7 +1,6 @@
 import path from 'node:path';
-import { commentOut } from '../config/dotenv.js';
 import { exclusionOf } from './build-config.js';
-import { withIgnored, withVariables, type Variable } from './env-text.js';
+import { commentOut, withIgnored, withVariables, type Variable } from './env-text.js';
 import { replaceFile } from './replace-file.js';
 import { bytesOf, textOf } from './variables.js';
 

@@ -1,6 +1,6 @@
 /*
  * The kernel drops a signal to process 1, such as a container's command, unless it has a handler for it. So there a listener stands in
- * for the default action, and ends the process. A command that can drain, or passes signals on, takes over from it.
+ * for the default action, and ends the process. A command that can drain takes over from it.
  *
  * Other processes get no listener, because the default action also ends code that never returns to the event loop.
  */
@@ -8,12 +8,9 @@ import { constants } from 'node:os';
 
 export const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
-/** A failed config's `process.exit` is disabled (see `leftovers.ts`). */
-const exit = process.exit.bind(process);
-
 /** The config's own listeners get their turn first, but cannot keep the process up. */
-export function exitAtSignal(signal: NodeJS.Signals): void {
-  setImmediate(() => exit(128 + constants.signals[signal]));
+function exitAtSignal(signal: NodeJS.Signals): void {
+  setImmediate(() => process.exit(128 + constants.signals[signal]));
 }
 
 export function startExitingAtSignals(): void {

@@ -12,8 +12,8 @@ const FIRST_PARENT = process.ppid;
  * forward SIGTERM only to their shell, which dies without forwarding it. Without this check the pipelines would keep
  * running unnoticed, and their replacements would stay on standby.
  */
-export function npmGone(env: NodeJS.ProcessEnv = process.env): AbortSignal | undefined {
-  if (env['npm_lifecycle_event'] === undefined) return undefined;
+export function npmGone(): AbortSignal | undefined {
+  if (process.env['npm_lifecycle_event'] === undefined) return undefined;
   const gone = new AbortController();
   const timer = setInterval(() => {
     if (process.ppid === FIRST_PARENT) return;

@@ -1,15 +1,13 @@
 import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { StrandlineError } from '@strandline/core';
-import { currentInvocation } from '@strandline/core/remedy';
+import { amendInvocation, currentInvocation } from '@strandline/core/remedy';
 import { env } from '@strandline/pipeline';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
-import { parseEnvFile } from '../config/dotenv.js';
-import { addressesOf, isSameAddress, type Variables } from '../config/env-files/addresses.js';
-import { wordsOf } from '../config/env-files/env-file.js';
-import { refuseContradiction } from '../config/env-files/contradiction.js';
+import { refuseContradiction } from '../config/contradiction.js';
+import { exportedVariables, isSet } from '../config/dotenv.js';
 import { CliError } from '../errors.js';
-import { urlInDotenv } from '../init/application.js';
+import { needsFlag, urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
 import {
   loginOf,
@@ -19,6 +17,7 @@ import {
   shownUrl,
   urlOf,
 } from '../init/connection-url.js';
+import { valueIn } from '../init/env-text.js';
 import { loginAt, withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { DEFAULT_ENV_FILE, DEFAULT_ROLE, ROLE_VARIABLE } from '../init/options.js';
@@ -37,108 +36,114 @@ export interface Logins {
   readonly chosen: { readonly url: string; readonly hasPassword: boolean } | null;
   /** The env file has no URL yet. One of another environment is never replaced. */
   readonly maySave: boolean;
-  /** The role's URL for this database is in the env file, or is about to be saved there. */
-  readonly isInFile: boolean;
+  /** Other commands load that file only with `--dotenv`. */
+  readonly needsFlag: boolean;
 }
 
+/** The role's variable in a line that is no comment. */
+const READS_ROLE_VARIABLE = new RegExp(`^(?!\\s*(//|#|/?\\*)).*${ROLE_VARIABLE}`, 'm');
+
 /**
- * Finds both URLs, and puts the role's into the environment, where the config reads it. So it does with the env file's other variables,
- * unless the file is another database's.
+ * Finds both URLs, and puts the role's into the environment, where the config reads it.
  *
- * @param isScript no role will be created
+ * @param loaded the env file that the command has loaded
  */
 export async function findLogins(
   configFile: string,
-  envFile: string,
-  flag: string | undefined,
-  isScript: boolean,
+  {
+    url: flag,
+    variables: envFile,
+    sql,
+  }: { readonly url?: string; readonly variables: string; readonly sql?: true },
+  loaded: string | undefined,
 ): Promise<Logins> {
-  const text = textOf(path.resolve(envFile));
-  const variable = roleVariableOf(textOf(configFile), text, DEFAULT_ROLE);
+  const [config, text] = [textOf(configFile), textOf(path.resolve(envFile))];
+  const variable = roleVariableOf(config, text, DEFAULT_ROLE);
+  const saved = valueIn(text, variable);
   const given = flag ?? (env('DATABASE_URL', '') || urlInDotenv());
   const admin = given === null ? null : withPassword(given);
   // The config is loaded in this process, and an application may take its own options from the command line.
   if (flag !== undefined) process.argv = process.argv.map((word) => word.replace(flag, () => shownUrl(flag)));
-  // A config may read DATABASE_URL, which is also this command's variable.
-  const isSet = env(variable, '') !== '' && (variable === ROLE_VARIABLE || flag !== undefined);
-  const { variables } = parseEnvFile(text);
-  const saved = variables.get(variable);
-  const own = Object.fromEntries(variables);
-  const place = addressesOf(own).get(variable);
-  const isOfOther =
-    place !== undefined &&
-    (isSet ? !isSameAddress(place, env(variable)) : admin !== null && relationTo(admin, place) !== 'same');
-  // Nobody has chosen the default file if the URLs lead elsewhere, or if the role's is exported. DATABASE_URL is the administrator here.
-  if (envFile !== DEFAULT_ENV_FILE || !(isSet || isOfOther))
-    refuseContradiction(envFile, { ...own, DATABASE_URL: undefined }, process.env);
-  if (isOfOther) refuseBorrowing(envFile, own, configFile, variable);
-  else for (const [name, value] of variables) if (name !== variable) process.env[name] ??= value;
+  // The file of --dotenv must not take the set-up to another database than that of --variables.
+  if (envFile !== DEFAULT_ENV_FILE)
+    await refuseContradiction(envFile, { [variable]: saved ?? '' }, process.env);
+  const logins = {
+    admin,
+    variable,
+    chosen: null,
+    maySave: saved === null,
+    needsFlag: needsFlag(envFile, variable),
+  };
+  const nameInRemedies = (file: string): void => {
+    if (currentInvocation().dotenv === undefined && needsFlag(file, variable))
+      amendInvocation({ dotenv: file });
+  };
+  if (loaded !== undefined) nameInRemedies(loaded);
   // In any other config, DATABASE_URL may be the source's, and its user would become the pipeline's role.
-  if (admin !== null && wordsOf(configFile).has(ROLE_VARIABLE)) await exportApplication(admin, envFile);
-  const logins = { admin, variable, chosen: null, maySave: saved === undefined, isInFile: false };
-  if (isSet) return logins;
+  if (admin !== null && READS_ROLE_VARIABLE.test(config)) await exportApplication(admin, loaded);
+  // A config may read DATABASE_URL, which is also this command's variable.
+  if (isSet(process.env, variable) && (variable === ROLE_VARIABLE || flag !== undefined)) {
+    const isUnchosen =
+      loaded !== undefined &&
+      currentInvocation().dotenv === undefined &&
+      !isSet(exportedVariables(), variable);
+    refuseReference(env(variable), variable);
+    if (admin !== null && isUnchosen) await refuseOtherServer(admin, env(variable), loaded);
+    return logins;
+  }
   refuseReference(saved ?? '', `${variable} in ${envFile}`);
-  if (saved !== undefined && (admin === null || relationTo(admin, saved) === 'same')) {
+  if (saved !== null && (admin === null || relationTo(admin, saved) === 'same')) {
     process.env[variable] = saved;
-    return { ...logins, isInFile: true };
+    nameInRemedies(envFile);
+    return logins;
   }
   if (admin === null) return logins;
   const { user, password } =
-    saved !== undefined && relationTo(admin, saved) === 'same server'
+    saved !== null && relationTo(admin, saved) === 'same server'
       ? loginOf(saved)
-      : await chooseRole(admin, isScript);
+      : await chooseRole(admin, sql === true);
   const url = urlOf(admin, user, password);
   process.env[variable] = url;
-  if (saved !== undefined && password !== null && password !== loginOf(saved).password)
-    throw new CliError(
-      'CLI_INIT_FILE',
-      `${envFile} has the URL of another server than ${admin.target}, so a new password could not be saved. Nothing was changed.`,
-      `Name another file with --variables, or set ${variable} to the URL that the pipeline is to use.`,
-    );
-  return {
-    ...logins,
-    chosen: { url, hasPassword: password !== null },
-    isInFile: logins.maySave && password !== null,
-  };
+  if (saved !== null && password !== null && password !== loginOf(saved).password)
+    throw otherServer(admin, envFile);
+  if (saved === null && password !== null) nameInRemedies(envFile);
+  return { ...logins, chosen: { url, hasPassword: password !== null } };
 }
 
 /**
- * Throws `PIPELINE_CONFIG` if the config names an address that only another database's file has. With production's REDIS_URL,
- * `setup --reset` on staging could discard production's offset.
+ * A default file may lead to the administrator's server by another address, as through a pooler. The set-up compares the two if the
+ * role can log in. If it cannot, as when the laptop's database is down, that one's password must not be given to production's role.
  */
-function refuseBorrowing(envFile: string, saved: Variables, configFile: string, variable: string): void {
-  const [words, exported] = [wordsOf(configFile), addressesOf(process.env)];
-  const names = [...addressesOf(saved).keys()].filter(
-    (name) => name !== variable && words.has(name) && !exported.has(name),
-  );
-  if (names.length === 0) return;
-  throw new StrandlineError(
-    'PIPELINE_CONFIG',
-    `The config needs ${names.join(', ')}, and ${envFile} is for another database. Nothing was changed.`,
-    "Export the config's variables for this database, or put them in a file of its own, and name that with --variables.",
+async function refuseOtherServer(admin: ConnectionTarget, url: string, file: string): Promise<void> {
+  if (relationTo(admin, url) === 'other server' && !(await mayLogIn(url))) throw otherServer(admin, file);
+}
+
+function otherServer(admin: ConnectionTarget, file: string): Error {
+  return new CliError(
+    'CLI_INIT_FILE',
+    `${file} has the URL of another server than ${admin.target}. Nothing was changed.`,
+    `For another environment, name its own file with --variables, or export its variables. If it is the same server, add --dotenv ${file}.`,
   );
 }
 
 /**
  * The administrator may be exported as DATABASE_URL, which hides the application's URL in an env file. An inbox's client would then log in
- * as the administrator, and its real user would get no grant. So the config gets the file's URL, if that is a working login to this database.
+ * as the administrator, and its real user would get no grant. So the config gets the URL of the loaded file or of `.env`, if that is a
+ * working login to this database. It also does if the variable is unset.
  */
-async function exportApplication(admin: ConnectionTarget, envFile: string): Promise<void> {
+async function exportApplication(admin: ConnectionTarget, loaded = '.env'): Promise<void> {
   const userOf = (url: string | null): string | null =>
     url !== null && relationTo(admin, url) === 'same' ? loginOf(url).user : null;
-  if (userOf(process.env['DATABASE_URL'] ?? null) !== admin.user) return;
-  for (const file of [currentInvocation().dotenv ?? envFile, envFile, '.env']) {
-    const url = urlInDotenv(file);
-    const user = userOf(url);
-    if (url === null || user === null) continue;
-    if (user !== admin.user && (await mayLogIn(url, user))) process.env['DATABASE_URL'] = url;
-    return;
-  }
+  const exported = env('DATABASE_URL', '');
+  if (exported !== '' && userOf(exported) !== admin.user) return;
+  const url = [urlInDotenv(loaded), urlInDotenv()].find((one) => userOf(one) !== null) ?? null;
+  if (url === null || (exported !== '' && userOf(url) === admin.user)) return;
+  if (await mayLogIn(url)) process.env['DATABASE_URL'] = url;
 }
 
-async function mayLogIn(url: string, user: string): Promise<boolean> {
+async function mayLogIn(url: string): Promise<boolean> {
   try {
-    await (await openDatabase(parseTarget(url))).accountOf(user);
+    await (await openDatabase(parseTarget(url))).loginUser();
     return true;
   } catch (error) {
     if (error instanceof StrandlineError) return false;

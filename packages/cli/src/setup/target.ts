@@ -79,6 +79,6 @@ function otherDatabase({ options }: Configured, { target }: ConnectionTarget, ow
   return new SetupError(
     'SETUP_URL',
     `The administrator's URL names ${target}, but the pipeline ${options.name} connects to ${own}.`,
-    'Give both URLs the same database. If the config reads several databases, set up each with --pipeline and --url.',
+    'Give both URLs the same database. For another environment, name its env file with --variables. If the config reads several databases, set up each with --pipeline and --url.',
   );
 }

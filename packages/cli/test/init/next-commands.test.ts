@@ -4,10 +4,10 @@ import { tempFolder } from '../temp-folder.js';
 
 type Texts = Readonly<Record<string, string>>;
 
-const ROLE = 'SHOP_URL=postgres://role@db/shop\n';
+const ROLE = 'STRANDLINE_DATABASE_URL=postgres://role@db/shop\n';
 const BOTH = `${ROLE}CACHE_URL=redis://cache\n`;
 const VARIABLES = [
-  { name: 'SHOP_URL', value: '<url>' },
+  { name: 'STRANDLINE_DATABASE_URL', value: '<url>' },
   { name: 'CACHE_URL', value: 'redis://<password>' },
 ];
 
@@ -17,7 +17,7 @@ function commandsFor(
   exported: Texts,
   out = 'strandline.config.ts',
 ): readonly string[] {
-  using project = tempFolder({ [out]: "env('SHOP_URL'); env('CACHE_URL');", ...files });
+  using project = tempFolder({ [out]: "env('STRANDLINE_DATABASE_URL'); env('CACHE_URL');", ...files });
   onTestFinished(() => void vi.unstubAllEnvs());
   for (const [name, value] of Object.entries(exported)) vi.stubEnv(name, value);
   const before = process.cwd();
@@ -30,16 +30,16 @@ function commandsFor(
 }
 
 test('the next commands name the config, the env file and the missing variables', () => {
-  expect(commandsFor('.env', { '.env': ROLE }, {}, 'conf/a.ts')).toEqual([
+  expect(commandsFor('.env.qa', { '.env.qa': ROLE }, {}, 'conf/a.ts')).toEqual([
     "export CACHE_URL='redis://<password>'",
-    'npx strandline doctor --config conf/a.ts --dotenv .env',
-    'npx strandline run --config conf/a.ts --dotenv .env',
+    'npx strandline doctor --config conf/a.ts --dotenv .env.qa',
+    'npx strandline run --config conf/a.ts --dotenv .env.qa',
   ]);
 });
 
 test.each<[Texts, string[]]>([
   [{ DATABASE_URL: 'postgres://admin@db/other' }, []],
-  [{ SHOP_URL: 'postgres://admin@db/shop' }, ['unset SHOP_URL']],
+  [{ STRANDLINE_DATABASE_URL: 'postgres://admin@db/shop' }, ['unset STRANDLINE_DATABASE_URL']],
 ])('they do not name the file that they load by themselves, beside %j', (exported, first) => {
   expect(commandsFor('.env.strandline', { '.env.strandline': BOTH, '.env': ROLE }, exported)).toEqual([
     ...first,
@@ -48,16 +48,15 @@ test.each<[Texts, string[]]>([
   ]);
 });
 
-test.each<[string, Texts, Texts]>([
-  ['a URL must be exported', { '.env.strandline': ROLE }, {}],
-  ["only the source's URL is exported", { '.env.strandline': BOTH }, { SHOP_URL: 'postgres://role@db/shop' }],
+test.each<[string, Texts, Texts, string]>([
+  ['.env', { '.env': BOTH }, {}, ''],
+  ['.env', { '.env': BOTH, '.env.strandline': ROLE }, {}, ' --dotenv .env'],
   [
-    'an import may load that variable from .env',
-    { '.env.strandline': BOTH, '.env': ROLE, 'strandline.config.ts': "import './db';" },
-    {},
+    '.env.strandline',
+    { '.env.strandline': BOTH },
+    { STRANDLINE_DATABASE_URL: 'postgres://role@db/shop' },
+    ' --dotenv .env.strandline',
   ],
-])('they name the default file if %s', (_, files, exported) => {
-  expect(commandsFor('.env.strandline', files, exported).at(-1)).toBe(
-    'npx strandline run --dotenv .env.strandline',
-  );
+])('they name %s only if it is not the default, with %j and %j', (file, files, exported, flag) => {
+  expect(commandsFor(file, files, exported).at(-1)).toBe(`npx strandline run${flag}`);
 });

@@ -25,7 +25,8 @@ export function env(name: string, fallback?: string): string {
   throw new PipelineError(
     'PIPELINE_CONFIG',
     `The environment variable ${name} is not set.`,
-    `Set ${name}, or ${name}_FILE to the path of a file that holds it. To give a command an env file, pass --dotenv FILE.`,
+    `Set ${name}, or ${name}_FILE to the path of a file that holds it. ` +
+      'A command loads one env file: that of --dotenv FILE or, unless STRANDLINE_DATABASE_URL is set, the first of .env.strandline and .env that has STRANDLINE_DATABASE_URL.',
   );
 }
 

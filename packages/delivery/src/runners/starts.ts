@@ -8,6 +8,9 @@ const STARTED: unique symbol = Symbol.for('strandline.started');
 /** The method with which the CLI checks a pipeline before a command. It is not public. */
 export const CHECK_ENVIRONMENT: unique symbol = Symbol.for('strandline.checkEnvironment');
 
+/** Where a pipeline's partitioned source and its SQL store are, for a command to print. They have no credentials. */
+export const ADDRESSES: unique symbol = Symbol.for('strandline.addresses');
+
 interface Started {
   readonly name: string;
   readonly signal: AbortSignal;

@@ -33,6 +33,7 @@ export function kafka(options: KafkaOptions): PartitionedSource {
   };
   return {
     name: 'kafka',
+    address: `kafka://${config.brokers.map(({ host, port }) => `${host}:${String(port)}`).join(',')}/${config.topic}`,
     partitions: async () => (await loaded()).partitions(),
     partition: (partition) => ({
       name: 'kafka',

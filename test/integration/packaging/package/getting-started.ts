@@ -57,19 +57,19 @@ export async function expectManualWorks(project: Project): Promise<void> {
     return (await query(INSERT))[0];
   };
   const repaired = await missRow(pipeline);
-  const repairing = shell.start(`exec ${inFull('strandline run')}`);
+  const repairing = shell.start('exec npx strandline run');
   await repairing.says('"msg":"handled"');
   expect(handled(repairing)).toEqual([repaired?.['id']]);
 
   const missed = await missRow(repairing);
   const config = `${FOLDER}/strandline.config.ts`;
   project.write(config, project.read(config).replace(/^ +onGap: 'repair'/m, "onGap: 'stop'"));
-  expect((await shell.run(inFull('strandline run'), 1)).stderr).toContain('PG_SLOT_MISSING');
+  expect((await shell.run('npx strandline run', 1)).stderr).toContain('PG_SLOT_MISSING');
   await followSection(shell, 'docs/runbooks/lost-slot.md', 'Diagnosis', 4);
   const repair = await followSection(shell, 'docs/runbooks/lost-slot.md', 'Steps', 0);
   expect(handled(repair)).toEqual([missed?.['id']]);
 
-  const restarted = shell.start(`exec ${inFull('strandline run')}`);
+  const restarted = shell.start('exec npx strandline run');
   await restarted.says('ready: running');
   const [live] = await query(INSERT);
   await restarted.says('"msg":"handled"');
@@ -121,16 +121,10 @@ async function followSection(
   let last: StrandlineCommand | undefined;
   for (const command of commandsOf(blocksOf(file, heading))) {
     const confirmed = command.startsWith('strandline replay') ? `${command} --yes` : command;
-    last = await shell.run(`LOG_LEVEL=info ${inFull(confirmed)}`, exitCode);
+    last = await shell.run(`LOG_LEVEL=info npx ${confirmed}`, exitCode);
   }
   if (last === undefined) throw new Error(`"${heading}" of ${file} has no commands.`);
   return last;
-}
-
-/** The full form of a command, as docs/guides/operating.md explains it. */
-function inFull(command: string): string {
-  const loadsFile = /^strandline (run|status|doctor|history|dead-letters (list|show|export))\b/.test(command);
-  return loadsFile ? `npx ${command}` : `npx ${command} --dotenv .env.strandline`;
 }
 
 /** Signals only npx. Under load, a signal to the whole group can arrive twice and cut the shutdown short. */

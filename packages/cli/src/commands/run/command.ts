@@ -35,7 +35,6 @@ interface RunCommandOptions {
 }
 
 export function addRun(program: Command, runner: CommandRunner): void {
-  const exported = { ...process.env };
   program
     .command('run')
     .description('run the pipelines of a config until SIGTERM or Ctrl-C')
@@ -83,17 +82,18 @@ export function addRun(program: Command, runner: CommandRunner): void {
         const { run } = await import('./run.js');
         const level = verbose === true ? 'debug' : logLevel;
         const readOnly = adminReadOnly === true;
-        runner.exitCode = await run({
-          config,
-          pipelines: pipeline ?? [],
-          admin,
-          stalledAfter,
-          readOnly,
-          level,
-          watch: watch === true,
-          exported,
-          loader: runner.loader,
-        });
+        runner.exitCode = await run(
+          {
+            config,
+            pipelines: pipeline ?? [],
+            admin,
+            stalledAfter,
+            readOnly,
+            level,
+            watch: watch === true,
+          },
+          runner,
+        );
       },
     );
 }

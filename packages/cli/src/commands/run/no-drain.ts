@@ -56,7 +56,7 @@ function kindOf(ancestor: Ancestor): Kind {
   const name = nameOf(ancestor);
   if (INIT.test(name)) return 'init';
   if (MANAGER.test(name)) return 'manager';
-  // With --watch or an env file, the command starts itself again.
+  // With --watch, the command starts itself again.
   if (name === 'strandline') return 'strandline';
   if (!SHELL.test(name)) return 'other';
   return ancestor.words.slice(1).every((word) => word.startsWith('-')) ? 'terminal' : 'script';

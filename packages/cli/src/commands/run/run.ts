@@ -2,18 +2,16 @@ import { randomBytes } from 'node:crypto';
 import { parseAddress, type Address } from '@strandline/admin/address';
 import type { Logger } from '@strandline/core';
 import type { Pipeline } from '@strandline/pipeline';
+import { reportLoaded } from '@strandline/delivery/modules';
 import { reserveForCommand } from '@strandline/delivery/starts';
 import { stderrQueue } from '@strandline/delivery/stderr';
+import { actingOn } from '../../command-kit/acting-on.js';
+import type { CommandRunner } from '../../command-kit/runner.js';
+import { exportedVariables } from '../../config/dotenv.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { createLog, isVerbose, type LogLevel } from '../../output/log.js';
 import { describeError } from '../../output/print-error.js';
-import {
-  choosePipeline,
-  readConfig,
-  type ConfigLoader,
-  type ReadConfig,
-  type Report,
-} from '../../config/read-config.js';
+import { choosePipeline, readConfig, type ReadConfig, type Report } from '../../config/read-config.js';
 import { npmGone, untilStopped } from '../../process/signals.js';
 import { supervise, type Failure } from '../../process/supervise.js';
 import { warnIfUnableToDrain } from './no-drain.js';
@@ -32,14 +30,15 @@ export interface RunOptions {
   readonly readOnly: boolean;
   readonly level: LogLevel;
   readonly watch?: boolean;
-  /** The environment in which the command was started. */
-  readonly exported: NodeJS.ProcessEnv;
-  readonly loader?: ConfigLoader | undefined;
 }
 
 /** Runs the pipelines of a config until a signal or a fault; resolves with the exit code. */
-export async function run(options: RunOptions): Promise<ExitCode> {
+export async function run(
+  options: RunOptions,
+  { envFile, notices }: Pick<CommandRunner, 'envFile' | 'notices'>,
+): Promise<ExitCode> {
   const { config, level } = options;
+  const exported = exportedVariables();
   // The config creates the pipelines' loggers, so only the environment can reach them.
   process.env['LOG_LEVEL'] = level;
   const verbose = isVerbose(level);
@@ -49,15 +48,13 @@ export async function run(options: RunOptions): Promise<ExitCode> {
 
   const log = createLog(level);
   const { drain = null, generatedToken = randomBytes(24).toString('hex') } = asWatchedChild() ?? {};
-  if (options.watch === true && drain === null)
-    return watch(untilStopped(), log, generatedToken, options.exported);
+  if (options.watch === true && drain === null) return watch(untilStopped(), log, generatedToken, exported);
+  if (envFile !== undefined) reportLoaded(envFile);
+  for (const [level, message] of notices) log[level](message);
   // The config may start pipelines that it does not export.
   reserveForCommand([]);
-  const loader = exitingAt(
-    AbortSignal.any([drain, npmGone() ?? null].filter((one) => one !== null)),
-    options.loader,
-  );
-  const found = await readConfig(config, report, log.warn.bind(log), loader, log.info.bind(log));
+  const stop = AbortSignal.any([drain, npmGone() ?? null].filter((one) => one !== null));
+  const found = await exitingAt(stop, () => readConfig(config, report, log.warn.bind(log)));
   if (found === null) return exitCodes.usage;
   let pipelines: readonly Pipeline[];
   let address: Address | undefined;
@@ -69,6 +66,7 @@ export async function run(options: RunOptions): Promise<ExitCode> {
     return exitCodes.usage;
   }
 
+  for (const line of actingOn(pipelines)) log.info(line);
   warnIfUnableToDrain(log);
   try {
     const failures = await serve(
@@ -87,18 +85,15 @@ export async function run(options: RunOptions): Promise<ExitCode> {
 }
 
 /** A watcher and npm ask for a stop without a signal. While the config's code runs there is nothing to drain, and it may never finish. */
-function exitingAt(stop: AbortSignal, loader: ConfigLoader = (_, load) => load()): ConfigLoader {
+async function exitingAt<T>(stop: AbortSignal, load: () => Promise<T>): Promise<T> {
   const exit = (): never => process.exit(exitCodes.stopped);
-  return (file, load, output) => {
-    const loadOrExit: typeof load = () => {
-      if (stop.aborted) exit();
-      stop.addEventListener('abort', exit);
-      return load().finally(() => {
-        stop.removeEventListener('abort', exit);
-      });
-    };
-    return loader(file, loadOrExit, output);
-  };
+  if (stop.aborted) exit();
+  stop.addEventListener('abort', exit);
+  try {
+    return await load();
+  } finally {
+    stop.removeEventListener('abort', exit);
+  }
 }
 
 function chosenOf(found: ReadConfig, names: readonly string[]): readonly Pipeline[] {

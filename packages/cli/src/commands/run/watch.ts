@@ -44,7 +44,7 @@ export function asWatchedChild(): WatchedChild | null {
 /**
  * Runs one child after the other until `stop` aborts. Resolves with the exit code of the last.
  *
- * @param exported the environment without the variables of `--dotenv`, whose former values would contradict an edited file
+ * @param exported the environment without the env file's variables, whose former values would contradict an edited file
  */
 export async function watch(
   stop: AbortSignal,

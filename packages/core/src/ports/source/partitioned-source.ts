@@ -39,6 +39,8 @@ export interface Membership {
 export interface PartitionedSource {
   /** A short name for logs, such as `kafka`. */
   readonly name: string;
+  /** What it reads, without credentials, such as `kafka://broker:9092/orders`. A command that changes something prints it. */
+  readonly address?: string;
   /** The current number of partitions, which are numbered from 0. It can grow but never shrinks. */
   partitions(request: Pick<JoinRequest, 'pipeline' | 'signal' | 'log'>): Promise<number>;
   /**

@@ -2,7 +2,6 @@ import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import { Mistakes } from '../../config/mistakes.js';
-import { watchVariablesInThread } from '../../support/variable-reads.js';
 import { answerOf } from '../inbox-questions.js';
 import { SharedState } from '../shared-state.js';
 import { encodeThrown } from '../wire/thrown.js';
@@ -17,7 +16,6 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const post = (message: FromThread): void => {
     port.postMessage(message, message instanceof ArrayBuffer ? [message] : []);
   };
-  watchVariablesInThread();
   const handlers = await loadAll(data, post);
   // The module may have left a timer or socket that would keep the thread alive.
   if (handlers === null) process.exit(1);
