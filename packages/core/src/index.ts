@@ -93,7 +93,6 @@ export {
   KEEP_HISTORY,
   RUN_SETUP,
   resetting,
-  resettingDatabase,
   shellWord,
   strandline,
   variableWith,
@@ -158,7 +157,6 @@ export {
   relationToOutbox,
   serverOf,
 } from './ports/source/saved-identity.js';
-export type { UrlDatabase, UrlDatabaseFacts } from './ports/source/url-database.js';
 export type { ControlRecord, MergePoint, StateStore } from './ports/sql-store/state-store.js';
 export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './ports/offsets/instances.js';
 export { parseJsonNumbers } from './events/json-numbers.js';
@@ -297,7 +295,6 @@ export {
   type OperationCheckpoints,
   type IdentifiedDatabase,
   type NotesOnce,
-  type ServerTrace,
   type SourceDatabase,
   type SourceDefaults,
   type SourceDemands,

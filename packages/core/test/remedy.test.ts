@@ -10,7 +10,6 @@ import {
   movedOrCopied,
   pasteable,
   question,
-  resettingDatabase,
   setInvocation,
   strandline,
   type Invocation,
@@ -129,19 +128,3 @@ describe('a pasteable command', () => {
     expect(received.split('\n').slice(0, -1)).toEqual(commands?.[0]?.args);
   });
 });
-
-it.each([
-  [[['orders', 'mail']], 2, false],
-  [[['orders', 'mail'], ['search']], 2, true],
-  [[], 1, true],
-])(
-  'the resets of a copy with the URLs of %j mention any pipeline that they may miss',
-  (byDatabase, resets, warns) => {
-    setInvocation({ ...STAGING, hasOneDatabase: byDatabase.length === 1, byDatabase });
-    onTestFinished(() => {
-      setInvocation(undefined);
-    });
-    const { remedy, commands } = resettingDatabase('orders');
-    expect([commands?.length, remedy.includes('Every other pipeline')]).toEqual([resets, warns]);
-  },
-);

@@ -10,7 +10,7 @@ import { Mistakes } from './config/mistakes.js';
 import { isPartitioned, parseOptions } from './config/schema.js';
 import { warnIfStub } from './config/stub-handler.js';
 import { UserCode } from './config/user-code.js';
-import { inEnvironment } from './environment/environment.js';
+import { inEnvironment } from './environment/bind.js';
 import { AggregateLog } from './partitions/aggregate-log.js';
 import { routeState } from './state/route-state.js';
 import { completeHistory, completeSource, completeStore } from './support/complete-ports.js';
@@ -57,7 +57,10 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
     offsets: parsed.offsets,
     deadLetters,
   };
-  const ports = inEnvironment(parsed.name, parts, options.deadLetters === undefined);
+  const ports = inEnvironment(parsed.name, parts, {
+    isStoreImplied: options.deadLetters === undefined,
+    hasStartFrom: parsed.startFrom !== undefined,
+  });
   const complete = {
     ...parsed,
     ...ports,

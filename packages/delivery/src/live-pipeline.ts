@@ -3,13 +3,13 @@ import type { OperationsContext } from './commands/context.js';
 import { ControlOperations, type ControlClient } from './commands/controls.js';
 import { DeadLetterOperations } from './commands/dead-letters.js';
 import { errorGroups, type ErrorGroups } from './commands/error-groups.js';
-import { identityCheck } from './commands/identity.js';
+import { CommandGuard } from './commands/identity.js';
 import { KeyOperations, type PayloadView } from './commands/keys.js';
 import { resolveKey } from './commands/resolve-key.js';
 import { StopRequests } from './commands/plans/stop-requests.js';
 import { RetryAll, type RetriedKeys } from './commands/retry-all.js';
 import type { PipelineConfig } from './config/config.js';
-import { IdentityGuard } from './identity/guard.js';
+import { definedPipelines } from './environment/defined.js';
 import { releaseFinally } from './checkpoint/final-release.js';
 import { closeHandlers } from './engine/handlers.js';
 import { OffsetsWatch } from './state/offsets-watch.js';
@@ -70,6 +70,8 @@ export class LivePipeline {
   readonly #stopRequests: StopRequests;
   readonly #reporter: InstanceReporter;
   readonly #logins: LoginWatch;
+  /** Not the pipeline itself, so that one which is never stopped can still be collected. */
+  readonly #definition: { readonly name: string };
   readonly #handled = new HandledEvents();
   readonly #monitor = new TrendMonitor();
   #reconnectsSeen = 0;
@@ -85,12 +87,13 @@ export class LivePipeline {
       this.#reporter.changed();
     };
     const handled = config.history && this.#handled;
-    const guard = new IdentityGuard(config, { signal: lifecycle.signal, log });
-    const options = { config, log, lifecycle, happenings, recovery, guard, onReplayHold, handled };
+    const options = { config, log, lifecycle, happenings, recovery, onReplayHold, handled };
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
-    const context = { ...parts, identity: identityCheck(parts, guard) };
+    const context = { ...parts, identity: new CommandGuard(config, parts) };
+    this.#definition = { name };
+    definedPipelines().add(this.#definition);
     this.#offsetsWatch = new OffsetsWatch(config, log);
     this.#config = config;
     this.#recovery = recovery;
@@ -172,8 +175,8 @@ export class LivePipeline {
 
   /** Even a status report would be a write to another environment's store. False after a stop. */
   async #mayStart(): Promise<boolean> {
-    const { identity, signal } = this.#context;
-    await identity.checkEnvironment('start').catch((error: unknown) => {
+    const { signal } = this.#context;
+    await this.#config.environment?.admit().catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
     return !signal.aborted;
@@ -273,6 +276,7 @@ export class LivePipeline {
   protected async close(): Promise<void> {
     const { state } = this.#lifecycle;
     startedPipelines().delete(this.#context);
+    definedPipelines().delete(this.#definition);
     const isReachable = await this.#reporter.end(state === 'failed' ? 'failed' : 'left');
     await this.idle();
     this.#log.flush();

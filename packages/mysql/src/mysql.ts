@@ -1,11 +1,9 @@
 import {
-  defaultsOf,
   SOURCE_DATABASE,
   type Source,
   type SourceDatabase,
   type SourceDefaults,
   type StrandlineError,
-  type UrlDatabase,
 } from '@strandline/core';
 import {
   anyKeyMapping,
@@ -44,12 +42,6 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
     );
   const login = config.connection.settings.options;
   const { database: name = '' } = login;
-  const urlDatabase: UrlDatabase = {
-    name,
-    foreignTable: foreignTableOf(config, name),
-    inspect: async (request) => (await load(defaultsOf(request))).inspectUrlDatabase(request),
-    seesOutboxOf: async (saved, signal) => (await load()).seesOutboxOf(saved, signal),
-  };
   const application = name === '' ? ((config.outbox && tableNameOf(config.outbox).schema) ?? '') : name;
   const start = config.start ?? config.firstStart ?? null;
   const database: SourceDatabase = {
@@ -58,6 +50,7 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
       ...commonSettings(config, login),
       url: address.url ?? null,
       start,
+      foreignTable: foreignTableOf(config, name),
       slot: null,
       publication: null,
       demands: { metadata: config.metadata, undecidedXa: config.undecidedXa, start: config.start },
@@ -69,7 +62,6 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
         : impliedStore({ mysql: address, ...(application !== '' && { schema: application }) }),
     identify: async (request) => (await load()).identify(request),
     address: config.connection.canonicalAddress,
-    runningServer: async (request) => (await load()).runningServer(request),
     at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }),
     // `firstStart` would leave a record behind.
     throwaway: () => sourceOf({ ...config, start: 'now', firstStart: undefined, serverId: null }, address),
@@ -81,15 +73,15 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
     return refusal === null ? null : connectError(refusal, config.connection.address);
   };
   return Object.assign(
-    { ...sourceOnDemand('mysql', load), urlDatabase, keyMapping, refusedLogin },
+    { ...sourceOnDemand('mysql', load), keyMapping, refusedLogin },
     { [SOURCE_DATABASE]: database },
   );
 }
 
 /** The table of `outbox` decides alone, because the lock and the offset are named after it. */
-function foreignTableOf({ outbox, outboxes }: MysqlConfig, database: string): string | null {
+function foreignTableOf({ outbox, outboxes }: MysqlConfig, database: string): string | undefined {
   const tables = (outbox === null ? outboxes : [outbox]).map(({ table }) => table);
   return tables.some((table) => new TablePattern(table, database).matchesSchema(database))
-    ? null
+    ? undefined
     : tables.join(', ');
 }

@@ -14,7 +14,6 @@ import {
   type LogReaderRequest,
   type LogRecovery,
   type LogState,
-  type OffsetSeed,
   type OpenRequest,
   type OutboxPruner,
   type OutboxReader,
@@ -23,7 +22,6 @@ import {
   type Source,
   type SourceResources,
   type SourceStream,
-  type UrlDatabaseFacts,
 } from '@strandline/core';
 import {
   asOperation,
@@ -51,7 +49,6 @@ import { compareIdentity, refuseOtherPipeline } from './continuity/whose-offset.
 import { readLogState } from './continuity/log-state.js';
 import { markAt } from './continuity/read-mark.js';
 import { streamError } from './continuity/stream-errors.js';
-import { inspectUrlDatabase, seesOutboxOf } from './continuity/url-database.js';
 import { diagnose } from './diagnose/index.js';
 import { PositionOrder } from './position/position-order.js';
 import type { LiveLogOptions } from './protocol/live-log-options.js';
@@ -190,18 +187,6 @@ export class MysqlSource implements Source {
 
   identify(request: Pick<LogReaderRequest, 'signal'>): Promise<IdentifiedDatabase> {
     return identifyDatabase(this.#config, (operation) => this.#inSession(request, operation));
-  }
-
-  runningServer(request: Pick<LogReaderRequest, 'signal'>): Promise<string> {
-    return this.#inSession(request, readRunningServer);
-  }
-
-  inspectUrlDatabase(request: Pick<LogReaderRequest, 'pipeline' | 'signal'>): Promise<UrlDatabaseFacts> {
-    return this.#inSession(request, (sql) => inspectUrlDatabase(sql, this.#config, request.pipeline));
-  }
-
-  seesOutboxOf(saved: OffsetSeed, signal: AbortSignal): Promise<boolean> {
-    return this.#inSession({ signal }, (sql) => seesOutboxOf(sql, saved));
   }
 
   diagnose(request: DiagnosisRequest): Promise<readonly Finding[]> {

@@ -82,7 +82,7 @@ export {
   type Totals,
 } from '@strandline/delivery';
 export type { BookmarkClient, BookmarkView } from './operations/bookmarks.js';
-export type { FormerOffsetView } from './operations/former-offset.js';
+export type { Standing } from '@strandline/delivery';
 export type { OffsetClient, OffsetView, Review } from './operations/offsets.js';
 export type { SkipOptions, SkippedEvent } from './operations/skip-event.js';
 export type { OffsetMove } from './operations/offset-move.js';

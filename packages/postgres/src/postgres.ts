@@ -48,7 +48,6 @@ function sourceOf(config: PostgresConfig, address: Pick<PostgresOptions, 'url' |
     store: (place) => impliedStore({ postgres: address, ...(place === 'own' && { schema: OWN_SCHEMA }) }),
     identify: async (request) => (await load()).identify(request),
     address: connection.canonicalAddress,
-    runningServer: async (request) => (await load()).runningServer(request),
     at: (url) => sourceOf({ ...config, connection: endpointOf(url) }, { url }),
     throwaway: (shared) =>
       sourceOf(

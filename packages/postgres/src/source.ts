@@ -66,7 +66,7 @@ import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/whose-offset.js';
 import { explainRefusal } from './stream/refused-start.js';
-import { chooseSlot, identifyDatabase, readRunningServer } from './continuity/environment.js';
+import { chooseSlot, identifyDatabase } from './continuity/environment.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
 import { isFailoverUnproven, onNewSession, relateLog } from './continuity/relate.js';
@@ -158,10 +158,6 @@ export class PostgresSource implements Source {
     return this.#asObserver(open, ({ connector }) =>
       withSession(connector, (sql) => identifyDatabase(connector, sql, this.#config)),
     );
-  }
-
-  runningServer(open: Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'>): Promise<string> {
-    return this.#asObserver(open, ({ connector }) => withSession(connector, readRunningServer));
   }
 
   async reader(open: LogReaderRequest): Promise<LogReader> {

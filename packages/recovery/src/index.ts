@@ -59,8 +59,7 @@ export type {
   VerifyOptions,
   VerifyReport,
 } from './verify/report.js';
-export { checkFirstStart } from './first-start/checks.js';
-export { keepPlainName, setupRefusal } from './first-start/plain-name.js';
+export { checkFirstStart } from './first-start/first-start.js';
 export { countUnread } from './repair/unread-ids.js';
-export { recordSetup, type RecordedSetup } from './first-start/setup-record.js';
+export { confirmSetup, recordSetup, type RecordedSetup } from './first-start/setup-record.js';
 export { stopAwaiting } from './ledger/starting-line.js';

@@ -21,7 +21,6 @@ import {
   type Session,
 } from '@strandline/delivery';
 import { FirstStart } from './first-start/first-start.js';
-import { warnOfInactivePipelines } from './first-start/inactive-pipelines.js';
 import { removeSetup } from './ledger/starting-line.js';
 import { Erasures } from './history/erasures.js';
 import { Expiry } from './history/expiry.js';
@@ -119,7 +118,6 @@ export class OwnerRecovery implements RunnerRecovery {
           server?.isUnproven === undefined || (await isUnproven(server, progress()).catch(() => true));
         if (mayHaveChanged && (await this.#onGap?.mustCheck(progress())) === true)
           throw new UncheckedServer();
-        this.#firstStart.claiming(progress());
         return request.claim(seed, server);
       },
     });
@@ -180,7 +178,7 @@ export class OwnerRecovery implements RunnerRecovery {
     }
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);
-    if (this.#firstStart.claimed()) await warnOfInactivePipelines(config, offset.identity, log);
+    this.#firstStart.claimed();
     if (lists === undefined || this.#history === null) return;
     const baseline = new Baseline({ pipeline: config.name, config, lists, log });
     await baseline.start(offset, this.#history.continues, background);

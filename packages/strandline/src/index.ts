@@ -100,7 +100,6 @@ export {
   type LogKeys,
   type OffsetClient,
   type OffsetMove,
-  type FormerOffsetView,
   type OffsetView,
   type DestroyItem,
   type DestroyOptions,

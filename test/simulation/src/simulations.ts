@@ -1,7 +1,6 @@
 /** Each is loaded when it is played, so that those of delivery run in a tree without the packages `recovery` and `pipeline`. */
 export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
-  images: async () => (await import('./environments/images.js')).images,
   environments: async () => (await import('./environments/environments.js')).environments,
   moves: async () => (await import('./environments/moves.js')).moves,
   setups: async () => (await import('./environments/setups.js')).setups,

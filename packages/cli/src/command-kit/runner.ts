@@ -20,7 +20,7 @@ interface CommandSpec<K extends Capability> {
   readonly confirms?: string | undefined;
   /** By default pipelines log only warnings, unless LOG_LEVEL is set. This keeps their usual level. */
   readonly keepLogLevel?: true;
-  /** Every other command refuses a config that reaches another environment's pipeline. This one decides that itself. */
+  /** Every other command first warns if a start would ask which environment this is. This one reports that itself. */
   readonly checksEnvironment?: true;
 }
 

@@ -21,7 +21,6 @@ import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { findLogins, type Logins } from '../setup/login.js';
 import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
 import { Setup } from '../setup/setup.js';
-import { recordRefusedCopies } from '../setup/refused-copies.js';
 import { examineStarts, machineNotes, stopsStart } from '../setup/start-checks.js';
 import { reportText, scriptText } from '../setup/text.js';
 
@@ -31,7 +30,8 @@ interface SetupFlags extends PipelineFlags {
   readonly sql?: true;
   readonly reset?: true;
   readonly newEnvironment?: true;
-  readonly sameEnvironment?: true;
+  readonly newConsumer?: true;
+  readonly start?: 'now' | 'snapshot';
   readonly yes?: true;
 }
 
@@ -53,8 +53,10 @@ lose, and whether it could continue, and then draws a new line. After a restore 
 --new-environment answers a first start that has found the pipeline's offset for another database of this name, or a replaced
 table. It discards nothing, and moves no line. Do not use it if production has moved here.
 
---same-environment is the other answer, if that offset is of a pipeline that ran without a SQL store before an upgrade. The
-pipeline then continues from it.
+--new-consumer answers a first start that has found another pipeline on the outbox, which is not in this config. Do not use it
+if that pipeline was renamed.
+
+--start snapshot makes the first start deliver the existing rows too, such as seed events. A pipeline that has run ignores it.
 
 Exit codes:
   0    the database fits the config, and the pipelines will start
@@ -84,10 +86,17 @@ export function addSetup(program: Command, runner: CommandRunner): void {
       ),
     )
     .addOption(
+      new Option('--new-consumer', 'confirm that the pipeline is not another one under a new name').conflicts(
+        'sql',
+      ),
+    )
+    .addOption(
       new Option(
-        '--same-environment',
-        'confirm that a pipeline without a SQL store has run in this database',
-      ).conflicts(['sql', 'reset', 'newEnvironment']),
+        '--start <where>',
+        'snapshot also delivers the existing rows at the first start (default: now)',
+      )
+        .choices(['now', 'snapshot'])
+        .conflicts('sql'),
     )
     .addHelpText('after', HELP)
     .action(async (flags: SetupFlags) => {
@@ -151,13 +160,11 @@ async function run(
   else keepLogin();
   setup.hasOffset = async ({ name, offsets }) => valueOf(await query(() => offsets.load(name))) !== null;
   const colors = colorsFor(stdout);
-  const applied = await setup
-    .apply(flags.reset === true, knowsLogin, flags.newEnvironment, flags.sameEnvironment)
-    .catch(async (error: unknown) => {
-      if (flags.json !== true && setup.report.steps.length > 0)
-        await written(styled(stdout), reportText(setup.report, colors));
-      throw error;
-    });
+  const applied = await setup.apply(flags, knowsLogin).catch(async (error: unknown) => {
+    if (flags.json !== true && setup.report.steps.length > 0)
+      await written(styled(stdout), reportText(setup.report, colors));
+    throw error;
+  });
   const { isApplied } = setup;
   const awaitsRestart = isApplied && !applied.complete;
   const isChecked = knowsLogin && isApplied;
@@ -168,7 +175,6 @@ async function run(
       findings: findings.filter((one) => one.result === 'fail' || stopsStart(one)),
     }))
     .filter(({ findings }) => findings.length > 0);
-  await recordRefusedCopies(pipelines, failures);
   const fits =
     isApplied &&
     !failures.some(({ findings }) => findings.some((one) => one.result === 'fail' && isOfDatabase(one)));

@@ -33,9 +33,6 @@ export async function readConfig(
     amendInvocation({
       hasSeveral: pipelines.length > 1,
       hasOneDatabase: urls.size === 1 && !urls.has(null),
-      byDatabase: [...urls]
-        .filter((url) => typeof url === 'string')
-        .map((url) => pipelines.filter((one) => urlOf(one) === url).map(({ name }) => name)),
     });
     return { file, pipelines };
   } catch (error) {

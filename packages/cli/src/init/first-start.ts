@@ -17,6 +17,8 @@ export interface Logins {
 export interface SetupRequest {
   readonly wasReset: boolean;
   readonly isNew: boolean;
+  readonly isConsumer: boolean;
+  readonly isSnapshot: boolean;
   /** Whether an outbox that has rows gets a starting line. */
   readonly mayDraw: () => Promise<boolean>;
 }
@@ -46,11 +48,13 @@ export async function noteFirstStart(
   const hasTable = settings.tables.length > 0;
   try {
     const reader = await openDatabase(login === null ? admin : parseTarget(login));
-    const { wasReset = false, isNew = false, mayDraw } = request ?? {};
+    const { wasReset = false, isNew = false, isConsumer = true, isSnapshot = false, mayDraw } = request ?? {};
     const found = {
       wasEmpty: hasTable && (await reader.isEmpty(tablesOf(choice))),
       wasReset: wasReset || isNew,
       isNew,
+      isConsumer,
+      isSnapshot: isSnapshot && isOpen,
     };
     const record = await recordSetup(options.deadLetters ?? own, name, database, found, {
       source,
@@ -73,7 +77,7 @@ export async function noteFirstStart(
 
 function startText(
   { name, kind, settings }: Configured,
-  { existing, isKept, unseen }: RecordedSetup,
+  { existing, isKept, isSnapshot, unseen }: RecordedSetup,
   isInit: boolean,
 ): string {
   if (settings.tables.length === 0)
@@ -82,7 +86,9 @@ function startText(
   if (unseen.length > 0)
     return `An earlier set-up of ${name} was made for other tables than ${unseen.join(', ')}, so its first start will stop.`;
   if (existing === 0)
-    return `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`;
+    return isSnapshot
+      ? `The first start of ${name} delivers every row that it finds, including the existing ones.`
+      : `The outbox was empty at the set-up, so the first start of ${name} delivers every row that it finds.`;
   if (existing === null) {
     const later = isInit ? ` To begin at a known moment instead, run ${setupCommand(name)} then.` : '';
     return `The outbox has rows. The first start of ${name} will skip the existing rows, including those written until then. To deliver them, give the source ${option}: 'snapshot' for that start.${later}`;

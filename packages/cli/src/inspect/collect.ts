@@ -2,14 +2,13 @@ import {
   type Bookmark,
   type Controls,
   type DeadLetterCounts,
-  type Hazard,
   type InstanceReport,
   type LogState,
   type Offset,
   type StrandlineError,
   type WaitingKey,
 } from '@strandline/core';
-import { internalsOf, isRefusedLogin, type FormerOffsetView, type Pipeline } from '@strandline/pipeline';
+import { internalsOf, isRefusedLogin, type Pipeline, type Standing } from '@strandline/pipeline';
 import { createLog } from '../output/log.js';
 import { query, valueOf, type QueryResult } from './query.js';
 
@@ -28,14 +27,10 @@ export interface PipelineSnapshot {
   /** Milliseconds since the epoch. */
   readonly at: number;
   readonly offset: QueryResult<Offset | null>;
-  /** Null or absent unless the database is known to have moved, or to be a copy. */
-  readonly former?: FormerOffsetView | null;
-  /** Null or absent unless another server has saved the offset. */
-  readonly otherServer?: Hazard | null;
+  /** Null or absent if the source has no place, or cannot be asked. */
+  readonly standing?: Standing | null;
   /** Null or absent unless the pipeline is stopped, and a start would not continue from its offset. */
   readonly refusal?: StrandlineError | null;
-  /** In its place, beside processes of an earlier release: a start of this one would ask for `setup`. */
-  readonly setupRefusal?: StrandlineError | null | undefined;
   readonly instances: QueryResult<readonly InstanceReport[]>;
   /** When an operator last changed the offset. Read only if a process has failed. */
   readonly replacedAt?: string | undefined;
@@ -53,8 +48,8 @@ export interface PipelineSnapshot {
 /** Queries the offset store, the source and the dead-letter table concurrently. Read-only. */
 export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot> {
   const { name, offsets, source, deadLetters } = pipeline;
-  const [offset, instances, bookmarks, controls, log, letters, parked, waiting, former, otherServer] =
-    await Promise.all([
+  const [offset, instances, bookmarks, controls, log, letters, parked, waiting, standing] = await Promise.all(
+    [
       query(() => offsets.load(name), OFFSETS_TIMEOUT),
       query(() => offsets.instances.list(name), OFFSETS_TIMEOUT),
       query(() => offsets.bookmarks.list(name), OFFSETS_TIMEOUT),
@@ -63,9 +58,9 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
       deadLetters === null ? null : query(() => deadLetters.counts()),
       query(async () => deadLetters?.parkedKeys()),
       query(async () => deadLetters?.waitingKeys()),
-      query(async () => internalsOf(pipeline)?.formerOffset()),
-      query(async () => internalsOf(pipeline)?.otherServer(), OFFSETS_TIMEOUT),
-    ]);
+      query(async () => internalsOf(pipeline)?.standing?.(), START_TIMEOUT),
+    ],
+  );
   const hasFailed = valueOf(instances)?.some(({ state }) => state === 'failed') === true;
   const replaced = hasFailed ? valueOf(await query(() => offsets.replaced(name))) : null;
   const parkedKeys = valueOf(parked) ?? null;
@@ -74,8 +69,7 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
     pipeline: name,
     at: Date.now(),
     offset,
-    former: valueOf(former) ?? null,
-    otherServer: valueOf(otherServer) ?? null,
+    standing: valueOf(standing) ?? null,
     instances,
     replacedAt: replaced?.replacedAt,
     bookmarks,
@@ -95,9 +89,7 @@ export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapsho
   const isStopped = isActive === false && !isDown && valueOf(state.log)?.isOwned !== true;
   const isLockedOut = 'error' in state.log && isRefusedLogin(state.log.error.code);
   const hasFailed = valueOf(state.instances)?.some((one) => one.state === 'failed');
-  if (isStopped || isLockedOut) return { ...state, refusal: await startRefusalOf(pipeline, hasFailed) };
-  if ('error' in state.offset) return state;
-  return { ...state, setupRefusal: valueOf(await query(async () => internalsOf(pipeline)?.setupRefusal())) };
+  return isStopped || isLockedOut ? { ...state, refusal: await startRefusalOf(pipeline, hasFailed) } : state;
 }
 
 /** The first start creates the dead-letter tables, so until then they are missing only if it could not. */

@@ -1,4 +1,4 @@
-import { pasteable, remedyOf, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
+import { pasteable, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
 import {
   besideActions,
   commandsFor,
@@ -8,7 +8,6 @@ import {
   shortKey,
   sortInstances,
   splitHolds,
-  type FormerOffsetView,
   type Instance,
   type Instances,
   type Problem,
@@ -40,11 +39,8 @@ export interface StatusReport extends Instances {
     /** Seconds. */
     readonly age: number;
   } | null;
-  /**
-   * Present in a database that has moved or is a copy, until the move is confirmed or the copy is reset. `offset` is then the other
-   * database's, which has this name in the offset store.
-   */
-  readonly former?: Omit<FormerOffsetView, 'offset'>;
+  /** Present in a database that has moved or is a copy, until the move is confirmed or the copy is reset. `offset` is then the other one's. */
+  readonly isElsewhere?: true;
   readonly lag: Lag;
   readonly log: {
     readonly head: string;
@@ -73,9 +69,10 @@ export interface StatusReport extends Instances {
 }
 
 export function reportOf(snapshot: PipelineSnapshot): StatusReport {
-  const { pipeline, at, former = null } = snapshot;
-  const own = former === null ? valueOf(snapshot.offset) : null;
-  const offset = own ?? former?.offset ?? null;
+  const { pipeline, at, standing } = snapshot;
+  const isElsewhere = standing?.isElsewhere === true && standing.doubt !== null;
+  const offset = valueOf(snapshot.offset);
+  const own = isElsewhere ? null : offset;
   const log = valueOf(snapshot.log);
   const controls = valueOf(snapshot.controls);
   const holds = controls && splitHolds(controls.held);
@@ -95,9 +92,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
       savedAt: offset.savedAt,
       age: Math.max(0, Math.round((at - Date.parse(offset.savedAt)) / 100) / 10),
     },
-    ...(former && {
-      former: { name: former.name, hasCheckpoint: former.hasCheckpoint, ...remedyOf(former) },
-    }),
+    ...(isElsewhere && { isElsewhere }),
     lag: lagOf(own, log, details, hasReleasedKeys(snapshot), Boolean(snapshot.refusal)),
     log: log && { head: log.head, earliest: log.earliest, retainedBytes: log.retainedBytes },
     letters: snapshot.letters && valueOf(snapshot.letters),
@@ -142,9 +137,8 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
         log?.isOwned === true,
         failuresOf(instances.others, snapshot),
       ),
-      otherServer: snapshot.otherServer,
+      doubt: standing?.doubt,
       refusal: snapshot.refusal,
-      setupRefusal: snapshot.setupRefusal,
     },
   });
   const isStopped = found.some(({ code }) => code === 'NO_OWNER');

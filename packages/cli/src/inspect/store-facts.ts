@@ -1,18 +1,11 @@
 import { bytesText, type Order } from '@strandline/core';
-import type {
-  FormerOffsetView,
-  Instances,
-  HalfRebuilt,
-  ReplayHoldView,
-  StoreFacts,
-} from '@strandline/pipeline';
+import type { Instances, HalfRebuilt, ReplayHoldView, StoreFacts } from '@strandline/pipeline';
 import { orderText } from '../output/text.js';
 import type { FailedQuery } from './query.js';
 
 /** The fields of a status report from which problems are derived. */
 interface ReportFacts extends Instances {
   readonly pipeline: string;
-  readonly former?: Omit<FormerOffsetView, 'offset'>;
   readonly pausedBy: Order | null;
   readonly heldKeys: { readonly count: number } | null;
   readonly replayHolds: readonly ReplayHoldView[] | null;
@@ -54,7 +47,6 @@ export function storeFactsOf(
     retained: retained === null ? undefined : `${bytesText(retained)} of it`,
     noOwner: hasNoOwner ? (isRepairing ? 'repairing' : waiting) : null,
     waitsFor: [...standbys, ...others].find(({ details }) => details?.waitsFor)?.details?.waitsFor,
-    ...(report.former && { former: report.former }),
     failures: hasNoOwner ? failures : [],
     hasUnreadableOwner: owners.some(({ details }) => details === null),
     unownedPartitions: unowned(report),

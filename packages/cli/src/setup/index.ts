@@ -17,7 +17,7 @@ export async function setup(
 ): Promise<SetupReport> {
   const { Setup } = await import('./setup.js');
   const opened = await Setup.open([pipelines].flat(), options.url);
-  const { complete, steps, notes } = await opened.apply(options.reset === true);
+  const { complete, steps, notes } = await opened.apply(options);
   const refusals = [...opened.refusals.values()];
   return {
     complete: complete && refusals.length === 0,

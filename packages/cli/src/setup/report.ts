@@ -3,6 +3,10 @@ export interface SetupOptions {
   readonly url?: string | undefined;
   /** Also discards the pipelines' progress, dead letters and history in this database, without asking. Never use it after a restore. */
   readonly reset?: boolean | undefined;
+  /** Confirms that a new pipeline is not another one of its outbox under a new name. */
+  readonly newConsumer?: boolean | undefined;
+  /** With `snapshot`, a first start also delivers the rows that exist now. Default: `now`. */
+  readonly start?: 'now' | 'snapshot' | undefined;
 }
 
 export interface SetupReport {

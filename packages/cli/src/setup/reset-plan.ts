@@ -34,6 +34,7 @@ export async function planReset(pipeline: Pipeline): Promise<ResetPlan> {
   // The log also has the events whose rows the application has deleted. The table also has those that the log has lost.
   const inLog = await count(async (signal) => (await internalsOf(pipeline)?.unreadEvents(signal)) ?? null);
   const report = await count((signal) => pipeline.verify({ signal }));
+  const needsFailover = failure?.commands?.some(({ args }) => args.includes('--failover')) === true;
   const counts = [inLog, report && report.pending + report.missing].filter((one) => one !== null);
   return {
     pipeline: name,
@@ -41,12 +42,7 @@ export async function planReset(pipeline: Pipeline): Promise<ResetPlan> {
     deadLetters: deadLetters === null ? 0 : letters && letters.waiting + letters.skipped,
     canContinue: failure === undefined,
     obstacle: failure?.found ?? null,
-    // A physical copy is refused the repair too.
-    canRepair:
-      failure !== undefined &&
-      failure.check !== 'pipeline-environment' &&
-      report !== null &&
-      report.gap !== null,
+    canRepair: failure !== undefined && report !== null && report.gap !== null && !needsFailover,
   };
 }
 

@@ -39,14 +39,17 @@ import { openDatabase } from '../init/open-database.js';
 import { savedIdentity } from '../init/saved-identity.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
-import type { SetupReport } from './report.js';
+import type { SetupOptions, SetupReport } from './report.js';
 import { resetPipeline } from './reset.js';
-import { judgeFirstStart } from './start-checks.js';
+import { doubtOf, judgeFirstStart, unlessUnreachable } from './start-checks.js';
 import { checkLogin, checkNames, placeOf, roleOf } from './target.js';
 
 const INBOX_WHY = "Lets the handler's inbox record events.";
 const STORE_WHY = 'Gives the SQL store a table that its user may not create.';
 const TABLE_BY = 'a user that may create this table and grant it';
+
+/** What the operator has said. `newEnvironment`: this database has replaced no other. */
+type Answers = Omit<SetupOptions, 'url'> & { readonly newEnvironment?: boolean | undefined };
 
 interface Target {
   readonly admin: ConnectionTarget;
@@ -136,11 +139,10 @@ export class Setup {
    * The grants come first, because everything else is done as the role or through the handler's client.
    *
    * @param knowsLogin false if the role exists, and the pipelines' URL lacks its password
-   * @param isNew the operator says that this database has replaced no other
-   * @param isSame the operator says that an offset under a plain name is this database's
    */
-  async apply(reset: boolean, knowsLogin = true, isNew = false, isSame = false): Promise<SetupReport> {
-    const { admin, place } = this.#target;
+  async apply(answers: Answers, knowsLogin = true): Promise<SetupReport> {
+    const [{ admin, place }, { reset = false, newEnvironment: isNew = false }] = [this.#target, answers];
+    if (answers.start === 'snapshot') for (const one of this.#pipelines) mustFollowLine(one);
     const wasReset = new Set<Configured>();
     for (const [one, choice] of this.#choices(false)) {
       const access = await this.#access(choice);
@@ -163,11 +165,7 @@ export class Setup {
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
       if (resets) wasReset.add(one);
     }
-    for (const [one, choice] of this.#choices(false)) {
-      const mayBeOlder = knowsLogin && !wasReset.has(one) && (await this.#mayAskOffsets(choice));
-      if (!mayBeOlder || !(await this.#upgrade(one, isNew, isSame)))
-        await this.#drawLine(one, choice, knowsLogin, { wasReset: wasReset.has(one), isNew });
-    }
+    await this.#begin(answers, knowsLogin, wasReset);
     return this.report;
   }
 
@@ -192,32 +190,45 @@ export class Setup {
     return !(await this.#target.server.isEmpty(tablesOf(choice)).catch(() => true));
   }
 
-  /** Lets a pipeline continue that an earlier release has run under its plain name. False if it is surely no such pipeline. */
-  async #upgrade(one: Configured, isNew: boolean, isSame: boolean): Promise<boolean> {
-    if (!isCurrent(one)) return false;
-    const found = await judgeFirstStart(one);
-    if (found === 'first' || found === 'unknown') return false;
-    const isAsked =
-      found instanceof StrandlineError &&
-      found.commands?.some(({ args }) => args.includes('--same-environment')) === true;
-    if (isAsked && !isSame) {
-      if (!isNew) this.refusals.set(one.name, found);
-      return !isNew;
+  /** Gives each pipeline its record and its starting line, unless a start would ask a question that the operator has not answered. */
+  async #begin(answers: Answers, knowsLogin: boolean, wasReset: ReadonlySet<Configured>): Promise<void> {
+    const isSnapshot = answers.start === 'snapshot';
+    const flags = [
+      ...(answers.newEnvironment === true ? ['--new-environment'] : []),
+      ...(answers.newConsumer === true || isSnapshot ? ['--new-consumer'] : []),
+    ];
+    const found = [];
+    for (const [one, choice] of this.#choices(false)) {
+      const mayAsk = knowsLogin && (await this.#mayAskOffsets(choice));
+      const doubt = mayAsk && !wasReset.has(one) ? await doubtOf(one) : null;
+      const isAnswered = doubt?.error.commands?.some(({ args }) => flags.some((flag) => args.includes(flag)));
+      found.push({ one, choice, mayAsk, doubt: isAnswered === true ? null : doubt });
     }
-    // Until the grants are complete, the start must go on asking for a set-up.
-    if (!this.isApplied) return found !== 'has run';
-    try {
-      if (!(await one.keepPlainName(isAsked))) return false;
-      if (found === 'has run') return true;
-      await one.checkFirstStart(new AbortController().signal);
-      this.#notes.push(
-        `The pipeline ${one.name} has run with an earlier release, and keeps its offset. If it has run without deadLetters, stop all of its processes before you start a new one.`,
-      );
-    } catch (error) {
-      if (!(error instanceof StrandlineError)) throw error;
-      this.refusals.set(one.name, error);
+    // If the database has moved without its SQL store, the operator will replace that, and a line drawn now would be lost. The next
+    // set-up would draw a later one, and skip the rows between.
+    const move = found.find(({ doubt }) => doubt?.kind === 'unknown' && isOfMove(doubt.error))?.doubt;
+    for (const { one, choice, mayAsk, doubt } of found) {
+      if (doubt?.awaitsSetup === true) {
+        // Until the grants are complete, the start must go on asking for a set-up.
+        if (!this.isApplied) continue;
+        await one.confirmSetup?.();
+        this.#notes.push(
+          `The pipeline ${one.name} has run with an earlier release, and keeps its offset. If it has run without deadLetters, stop all of its processes before you start a new one.`,
+        );
+      } else if (doubt !== null) this.refusals.set(one.name, doubt.error);
+      else if (move && (await judgeFirstStart(one)) === 'first') this.refusals.set(one.name, move.error);
+      else {
+        const isConsumer = flags.includes('--new-consumer') || wasReset.has(one);
+        const request = {
+          wasReset: wasReset.has(one),
+          isNew: answers.newEnvironment === true,
+          isConsumer,
+          isSnapshot,
+        };
+        await this.#drawLine(one, choice, knowsLogin, request);
+        if (mayAsk && this.isApplied) await unlessUnreachable(async () => one.confirmSetup?.());
+      }
     }
-    return true;
   }
 
   async #drawLine(
@@ -229,9 +240,7 @@ export class Setup {
     const { admin, server, survey } = this.#target;
     const start = { hasRun: false };
     const mayDraw = async (): Promise<boolean> => {
-      let found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
-      if (found === 'first' && !answers.wasReset && !answers.isNew)
-        found = (await this.#doubtBeside(one)) ?? found;
+      const found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
       if (found instanceof Error) this.refusals.set(one.name, found);
       start.hasRun = found === 'has run';
       // The line confirms nothing, so a start that can ask the offset store still stops at a former pipeline.
@@ -253,20 +262,6 @@ export class Setup {
       const tables = survey.tables.filter((table) => names.has(tableText(table)));
       this.#notes.push(...(await forecastOf(one, record.stamps, tables, server)));
     }
-  }
-
-  /**
-   * The refusal of another pipeline of the same outbox that has no record in the SQL store. If the database has moved without that store,
-   * the operator will replace it, and a line drawn now would be lost. The next set-up would draw a later one, and skip the rows between.
-   */
-  async #doubtBeside(one: Configured): Promise<Error | null> {
-    for (const other of this.#pipelines) {
-      if (other === one || other.settings.tables.join() !== one.settings.tables.join()) continue;
-      const found = await judgeFirstStart(other);
-      if (found instanceof StrandlineError && found.commands?.some(({ when }) => when === MOVED_HERE))
-        return found;
-    }
-    return null;
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {
@@ -385,6 +380,24 @@ export class Setup {
   }
 }
 
+function isOfMove({ commands }: StrandlineError): boolean {
+  return commands?.some(({ when }) => when === MOVED_HERE) === true;
+}
+
+/** A config that says where its first start begins ignores the starting line. */
+function mustFollowLine({ name, settings, options }: Configured): void {
+  if (
+    settings.start === 'snapshot' ||
+    (settings.start === null && !options.startFrom && settings.tables.length > 0)
+  )
+    return;
+  throw new SetupError(
+    'SETUP_CHOICE',
+    `--start snapshot does not apply to ${name}, because its config decides where it begins, or has no outbox table. Nothing was changed.`,
+    'Remove start, firstStart or startFrom from the config, or name the other pipelines with --pipeline.',
+  );
+}
+
 function isManual({ by, optional }: Step): boolean {
   return by !== null && optional !== true;
 }
@@ -406,5 +419,5 @@ function refusedLogin({ role }: Choice, cause: Error): Error {
 
 /** False if the config imports 0.7.0. */
 function isCurrent(one: Configured): boolean {
-  return Object.hasOwn(one, 'keepPlainName');
+  return one.confirmSetup !== undefined;
 }

@@ -1,6 +1,6 @@
 import { failWith, pasteable, StrandlineError } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
-import { internalsOf, type Pipeline } from '@strandline/pipeline';
+import { internalsOf, type Pipeline, type Standing } from '@strandline/pipeline';
 import type { Configured } from '../init/configured.js';
 import { FIRST_START_CHECK, isOfDatabase, isUnproved, REHEARSAL_CHECK } from '../init/report.js';
 import { examine, type ComponentFinding, type Examination } from '../inspect/examine.js';
@@ -15,6 +15,8 @@ const STORE_TIMEOUT = 10_000;
 const SAVES_OFFSETS = /^(offsets|redis-(version|role|cluster|commands)|file-directory)$/;
 /** The dry run of the source's start. */
 const DRY_START = /^(postgres|mysql)-offset$/;
+
+const ASKS_FIRST = ['pipeline-environment', FIRST_START_CHECK];
 
 /** Whether the pipeline is not known to start. A receiver that is down only delays its events. */
 export function stopsStart(finding: ComponentFinding): boolean {
@@ -38,6 +40,16 @@ export function machineNotes(failures: readonly Examination[]): string[] {
     );
 }
 
+/** Null if a store does not answer, or refuses. The checks that follow report that. */
+export function unlessUnreachable<T>(ask: () => Promise<T>): Promise<T | null> {
+  return withDeadline(STORE_TIMEOUT, ask, () => new Error('no response')).catch(() => null);
+}
+
+/** The question about its environment with which a start would stop. */
+export async function doubtOf(one: Configured): Promise<Standing['doubt']> {
+  return (await unlessUnreachable(async () => one.standing?.()))?.doubt ?? null;
+}
+
 /** What a start without a starting line would find, or its refusal. `unknown` if a store does not answer. */
 export async function judgeFirstStart(one: Configured): Promise<'first' | 'has run' | 'unknown' | Error> {
   try {
@@ -58,8 +70,8 @@ export async function examineStarts(pipelines: readonly Pipeline[]): Promise<Exa
   const examinations: Examination[] = [];
   for (const pipeline of pipelines) {
     const all = (await examine(pipeline)).findings;
-    // A start that is refused as a first one never reaches the source, whose remedies would presume the answer.
-    const isRefused = all.some(({ check, result }) => check === FIRST_START_CHECK && result === 'fail');
+    // A start that stops with such a question never reaches the source, whose remedies would presume the answer.
+    const isRefused = all.some(({ check, result }) => ASKS_FIRST.includes(check) && result === 'fail');
     const findings = isRefused ? all.filter(({ check }) => !DRY_START.test(check)) : all;
     const rehearsed = findings.some(stopsStart) ? [] : await rehearse(pipeline);
     examinations.push({ pipeline: pipeline.name, findings: [...findings, ...rehearsed] });

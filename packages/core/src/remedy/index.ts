@@ -28,7 +28,6 @@ export {
   movedOrCopied,
   droppedOrCopied,
   resetting,
-  resettingDatabase,
 } from './moved-or-copied.js';
 export { printable, printableOutput } from './printable.js';
 export { rememberVariable, variableWith } from './variables.js';

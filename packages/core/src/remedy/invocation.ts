@@ -10,8 +10,6 @@ export interface Invocation {
   readonly hasSeveral: boolean;
   /** Whether they all read one database. */
   readonly hasOneDatabase?: boolean;
-  /** Their names, in one list for each database. */
-  readonly byDatabase?: readonly (readonly string[])[];
 }
 
 /** The config creates the pipelines and their loggers, perhaps with another copy of this package, so no argument can reach them. */

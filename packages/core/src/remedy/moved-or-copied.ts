@@ -1,14 +1,4 @@
-import { currentInvocation } from './invocation.js';
-import {
-  advise,
-  givingUp,
-  joined,
-  question,
-  remedyOf,
-  strandline,
-  type Remedy,
-  type RemedyLike,
-} from './remedy.js';
+import { advise, givingUp, question, remedyOf, strandline, type Remedy, type RemedyLike } from './remedy.js';
 
 /** Follows a `setup` command. The URL has a password, so it cannot be among the arguments. */
 export const AS_ADMINISTRATOR = 'with an administrator in --url or DATABASE_URL';
@@ -53,32 +43,6 @@ export function resetting(pipeline: string, undelivered?: number): Remedy {
     advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}.`,
     undelivered ?? 'the undelivered events and dead letters that the pipeline has in this database',
   );
-}
-
-/**
- * For a physical copy, in which nothing stops a pipeline once production's offset is out of sight. Any that is not reset would deliver
- * the events that were waiting in production.
- */
-export function resettingDatabase(pipeline: string): Remedy {
-  const { byDatabase = [], hasOneDatabase = false } = currentInvocation();
-  const resets = resettingAll(byDatabase.find((each) => each.includes(pipeline)) ?? [pipeline]);
-  // Another URL may lead to the same database.
-  return hasOneDatabase && byDatabase.length > 0
-    ? resets
-    : joined([resets, 'Every other pipeline of this database needs the same before it starts.']);
-}
-
-function resettingAll(names: readonly string[]): Remedy {
-  const [first] = names;
-  if (first !== undefined && names.length === 1) return resetting(first);
-  const { remedy, commands = [] } = givingUp(
-    advise`run ${joined(
-      names.map((name) => strandline('setup', '--reset', '--pipeline', name)),
-      ' and ',
-    )}, ${AS_ADMINISTRATOR}.`,
-    'the undelivered events and dead letters that these pipelines have in this database',
-  );
-  return { remedy, commands: commands.map((one) => ({ ...one, givesUp: 'unknown' })) };
 }
 
 /**

@@ -11,21 +11,17 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import { fenceOf, formerAddresses } from '../environment/place.js';
 import { PipelineError } from '../support/errors.js';
 import { inLog, repairOf } from '../support/position.js';
 import { ownersOf, recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
-import { carryOver, type FormerProgress } from './moved-progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';
-import { databaseToRecord } from './url-database.js';
 
 /**
  * The revision to claim with when there was no offset. One that has appeared since keeps its identity, because it may be
  * that of another database's pipeline with the same name.
  */
 const NO_REVISION = -1;
-
-/** Is given the offset that is about to be claimed, and throws to prevent that. */
-type Approve = (saved: Offset | null, former?: FormerProgress) => Promise<void>;
 
 /**
  * Loads and claims the offset for a source that opens. The source is given the position to resume at, from whichever
@@ -46,15 +42,13 @@ export class OffsetClaim {
   server: Parameters<OpenRequest['claim']>[1];
   readonly #config: PipelineConfig;
   readonly #isNewServer: boolean;
-  readonly #approve: Approve | undefined;
   #ownerServer: string | undefined;
   #phase: 'new' | 'loaded' | 'claimed' | 'open' = 'new';
 
   /**
    * @param isNewServer the history has vouched for the log's positions, but does not have the events since the checkpoint
    */
-  constructor(config: PipelineConfig, isNewServer = false, approve?: Approve) {
-    this.#approve = approve;
+  constructor(config: PipelineConfig, isNewServer = false) {
     this.#isNewServer = isNewServer;
     this.#config = config;
   }
@@ -82,8 +76,8 @@ export class OffsetClaim {
       return this.#claimed({ saved, owner: null, offset: saved, behind: null, server: null });
     }
     const [server = null] = await Promise.all([checkpointsOf(config)?.server?.(), this.#askServer()]);
-    const current = { ...(await this.#requireHere(seed)), server };
-    await this.#approve?.(current.saved);
+    const current = { ...(await this.#require()), server };
+    this.#refuseFenced(current.saved);
     const saved = await this.#fence(seed, current);
     if (saved === null) return this.claim(seed);
     return this.#claimed({ ...current, saved, offset: this.#resume(seed, current, saved) });
@@ -117,7 +111,7 @@ export class OffsetClaim {
   async #claimPlain(seed: OffsetSeed): Promise<Offset> {
     // A source may claim without loading.
     const { saved } = this.#phase === 'new' ? await this.#require() : this.progress;
-    await this.#approve?.(saved);
+    this.#refuseFenced(saved);
     const records = { ...this.#database(), ...this.#owners(saved) };
     const plain = { ...seed, identity: withRecords(withoutRecords(seed.identity), records) };
     const revision = saved === null && this.#phase !== 'new' ? NO_REVISION : undefined;
@@ -169,16 +163,8 @@ export class OffsetClaim {
     return isAhead ? resumingOn(null, progress) : progress;
   }
 
-  /** First gives a database that has moved its copy of the former offset. */
-  async #requireHere({ identity }: OffsetSeed): Promise<ClaimedProgress> {
-    const progress = await this.#require();
-    if (progress.former === undefined) return progress;
-    await this.#approve?.(progress.saved, progress.former);
-    // With the former address, the copy would look like an offset that another server saves.
-    const { carried: from } = progress.former;
-    const carried = from && { ...from, identity: withRecords(from.identity, this.#owners(progress.saved)) };
-    await carryOver(this.#config, { ...progress.former, carried }, progress, identity);
-    return this.#require();
+  #refuseFenced(saved: Offset | null): void {
+    if (saved !== null) this.#config.environment?.refuseFenced(saved.identity, this.#ownerServer);
   }
 
   #identity(seed: OffsetSeed, offset: Offset | null): SourceIdentity {
@@ -200,11 +186,14 @@ export class OffsetClaim {
     const { source, deadLetters, partition } = this.#config;
     const lettersWait = deadLetters !== undefined && partition === undefined ? 'yes' : undefined;
     const ownerAddress = databaseOf(source)?.address;
-    return { ...ownersOf(offset?.identity), lettersWait, ownerAddress, ownerServer: this.#ownerServer };
+    const fencedAddress = fenceOf(formerAddresses(offset?.identity ?? {}), ownerAddress);
+    const owner = { ownerAddress, ownerServer: this.#ownerServer, fencedAddress };
+    return { ...ownersOf(offset?.identity), lettersWait, ...owner };
   }
 
   #database(): Records {
-    return { urlDatabase: databaseToRecord(this.#config.source.urlDatabase, this.progress) };
+    const database = databaseOf(this.#config.source);
+    return { urlDatabase: database?.kind === 'mysql' ? (database.settings().database ?? '') : undefined };
   }
 }
 

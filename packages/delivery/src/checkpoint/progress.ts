@@ -1,32 +1,21 @@
 import {
-  advise,
   compareIdentities,
-  COPY,
-  databaseOf,
-  givingUp,
-  MOVED_HERE,
-  question,
-  resetting,
-  strandline,
   StrandlineError,
   type CheckpointStore,
   type LogReaderRequest,
   type Offset,
   type OffsetChange,
-  type Remedy,
   type OperationCheckpoints,
   type StoredCheckpoint,
   type StoredOwner,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
-import { PipelineError } from '../support/errors.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import { isLogPosition } from '../support/position.js';
 import { asCommitted, checkpointId, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
 import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
-import { readFormer, type FormerProgress } from './moved-progress.js';
-import { bringStoreAlong } from './store-along.js';
+import { lostStoreError } from './lost-store.js';
 
 export type ProgressConfig = Pick<
   PipelineConfig,
@@ -44,8 +33,6 @@ export interface SavedProgress {
   readonly offset: Offset | null;
   /** The store that has lost something. `offset` is then the checkpoint, if there is one. */
   readonly behind: 'offset store' | 'SQL store' | null;
-  /** Set while the checkpoint is that of a database with another name in the offset store. See `moved-progress.ts`. */
-  readonly former?: FormerProgress;
 }
 
 /** The progress from which a session begins. `offset` includes what has settled since the checkpoint, if that still holds. */
@@ -61,9 +48,9 @@ export function checkpointsOf(config: ProgressConfig): CheckpointStore | undefin
 }
 
 /**
- * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Six functions add
+ * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Five functions add
  * facts that those two records lack, and each changes one part: `withReserved` and `withMoveBack` the checkpoint's position,
- * `unlessForked` the identity, and `resumingOn`, `unlessUndone` and `withFormer` the settled ranges.
+ * `unlessForked` the identity, and `resumingOn` and `unlessUndone` the settled ranges.
  */
 export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const name = storedAs(config);
@@ -78,30 +65,11 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
   );
   const isGone = saved === null && (owner !== null || (await config.environment?.hasPlainName()) === true);
   const nowhere = { saved, owner, offset: null, server: null };
-  if (isGone && (await config.offsets.replaced(name)) !== null)
-    return withFormer(config, { ...nowhere, behind: null });
+  if (isGone && (await config.offsets.replaced(name)) !== null) return { ...nowhere, behind: null };
   if (isGone && owner === null) return { ...nowhere, behind: 'offset store' };
   const progress = await unlessForked(config, progressOf(saved, owner));
   const resumed = resumingOn(saved && (await serverFor(config, saved)), progress);
-  return withFormer(config, await unlessUndone(config, resumed));
-}
-
-/** In a database that has moved, the checkpoint stands in for the offset together with what the former offset adds to it. */
-async function withFormer(config: ProgressConfig, progress: ClaimedProgress): Promise<ClaimedProgress> {
-  const { saved, owner, behind } = progress;
-  const place = owner?.checkpoint && (await config.environment?.formerPlace(config.name, owner.checkpoint));
-  if (!place) return progress;
-  // A database that moves back finds the offset that it had before it left.
-  const named = recordsOf(saved?.identity ?? {}).checkpoint;
-  const isUnconfirmed = behind !== null || (named !== undefined && named !== owner.checkpoint.id);
-  const found = await readFormer(place, owner);
-  const carried = isUnconfirmed && behind !== 'SQL store' ? found.carried : null;
-  const former = { place, isUnconfirmed, saved: found.saved, carried };
-  if (carried === null) return { ...progress, former };
-  // Like the checkpoint, it was never saved under this database's name.
-  const offset = { ...carried, savedAt: new Date(0).toISOString() };
-  const resumed = resumingOn(await serverFor(config, offset), progressOf(offset, owner));
-  return { ...resumed, saved, behind, former };
+  return unlessUndone(config, resumed);
 }
 
 /**
@@ -153,36 +121,11 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
   const { behind, owner, saved } = progress;
-  if (behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
+  if (saved === null || behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
   // Lost grants must not lead to a remedy that gives up the store.
   const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
   await checkpoints?.refuseHidden?.();
-  throw new PipelineError(
-    'PIPELINE_STORE_BEHIND',
-    `The SQL store ${config.deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${config.name}: ` +
-      'a schema tool may have dropped its tables (docs/guides/schema-tools.md), or it is another database, was emptied, or was restored from an old backup. ' +
-      "Dead letters may be missing, and with them the parked events of their keys, the history and an inbox's records.",
-    lostStoreRemedy(config, saved),
-  );
-}
-
-function lostStoreRemedy(config: ProgressConfig, saved: Offset | null): Remedy {
-  const isDatabase = databaseOf(config.source) !== undefined;
-  return question(
-    'What has happened to the SQL store?',
-    isDatabase && saved !== null && config.environment?.isStoreImplied === true
-      ? [MOVED_HERE, bringStoreAlong(config, saved.identity)]
-      : ['it is elsewhere', 'correct deadLetters.'],
-    ['it was emptied or went back, and a newer backup exists', 'restore that backup.'],
-    ...(isDatabase ? [[COPY, resetting(config.name)] as const] : []),
-    [
-      'only the store was lost, for good',
-      givingUp(
-        advise`run ${strandline('offsets', 'set', saved?.watermark ?? '')}.`,
-        'the dead letters that it held, so a key that was parked continues without its waiting events',
-      ),
-    ],
-  );
+  throw lostStoreError({ ...config, isStoreImplied: config.environment?.isStoreImplied === true }, saved);
 }
 
 /**

@@ -1,5 +1,4 @@
 import type { Logger, PipelineOffsets } from '@strandline/core';
-import type { Intent } from '../identity/facts.js';
 import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
@@ -21,13 +20,19 @@ export interface OperationsContext {
   readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };
 }
 
+/**
+ * What a command is about to do. `stop` is a pause or hold, `migrate` alters only the SQL store's tables, and `repair` may confirm a
+ * move.
+ */
+export type Effect = 'read' | 'stop' | 'change' | 'migrate' | 'repair';
+
 export interface IdentityCheck {
   /** @param effect `stop` for a pause or hold, which loses nothing and is needed most when the source is down */
   check(effect?: 'stop' | 'change'): Promise<void>;
   /** For replacing the offset, which is also how a pipeline follows a source that has moved. */
   checkReplacement(force: boolean): Promise<void>;
-  /** The part of `check` that also applies to commands which only read, or which compare the offset themselves. */
-  checkEnvironment(intent: Extract<Intent, 'read' | 'start' | 'repair' | 'take over'>): Promise<void>;
+  /** The part of `check` that compares the database with the environment's record. For `read` it only warns. */
+  checkEnvironment(effect: Effect): Promise<void>;
 }
 
 /** A session can be changed only through its controls and interventions. */

@@ -232,7 +232,7 @@ export class DeadLetterOperations implements DeadLetterClient {
   }
 
   async migrate({ apply = false }: { readonly apply?: boolean } = {}): Promise<MigrationReport | null> {
-    if (apply) await this.#context.identity.checkEnvironment('start');
+    if (apply) await this.#context.identity.checkEnvironment('migrate');
     return (await this.#store.migrate?.({ apply })) ?? null;
   }
 

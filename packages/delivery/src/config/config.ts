@@ -1,17 +1,13 @@
 import {
   partOf,
-  type Bookmark,
-  type Offset,
-  type OffsetChange,
   type OffsetStore,
   type PartitionedSource,
   type PipelineOffsets,
   type RateLimiter,
-  type RegisteredPipeline,
   type ReplayNotes,
   type ReplayRun,
-  type StoredCheckpoint,
 } from '@strandline/core';
+import type { Environment } from '../environment/environment.js';
 import type { CallOrigin } from '../support/call-origin.js';
 import type { CompleteSource, CompleteStore } from '../support/complete-ports.js';
 import type { PipelineFilter } from './filter.js';
@@ -68,59 +64,6 @@ interface BuiltConfig {
   readonly history?: HistoryConfig | undefined;
   /** Set if the source is a database, except in `testPipeline`. */
   readonly environment?: Environment | undefined;
-}
-
-interface Environment {
-  /** The config has no `deadLetters`. */
-  readonly isStoreImplied: boolean;
-  /** The SQL store follows from the source's URL, so no other environment uses it. */
-  readonly hasOwnStore: boolean;
-  /** The pipeline's offsets for databases that this one may have replaced. */
-  readonly formerOffsets: () => Promise<readonly FormerOffset[]>;
-  /** The offset store with the names of all environments. */
-  readonly sharedOffsets: OffsetStore;
-  /** Stores the offset's name, as the first write to the offset store would. A slot that is older than the name would be a sign of a lost SQL store. */
-  readonly settleName: () => Promise<void>;
-  /** A new pipeline never gets a name without a scope, so this one has run. */
-  readonly hasPlainName: () => Promise<boolean>;
-  /** It has run with the plain name in an earlier release, and must not start before `keepPlainName`. */
-  readonly awaitsSetup: () => Promise<boolean>;
-  readonly keepPlainName: () => Promise<void>;
-  /** The name with its present scope, which `offsets` accepts even after the SQL store has forgotten that. */
-  readonly pinnedName: (name: string) => Promise<string>;
-  /** To be called when the pipeline's rows in the SQL store have been deleted. */
-  readonly forgetName: () => void;
-  /** Null unless the offset has this database's identity, but another server seems to have saved it. */
-  readonly savedElsewhere: () => Promise<SavedElsewhere | null>;
-  /** Null unless the pipeline's checkpoint was saved with an offset under another name, as before a move. */
-  readonly formerPlace: (pipeline: string, checkpoint: StoredCheckpoint) => Promise<FormerPlace | null>;
-}
-
-/** A pipeline's records in the offset store under the name that another database gives them. */
-export interface FormerPlace {
-  /** Such as `orders/shop.3f9a1c0e`. */
-  readonly name: string;
-  load(): Promise<Offset | null>;
-  replaced(): Promise<OffsetChange | null>;
-  bookmarks(): Promise<readonly Bookmark[]>;
-  /** All offsets of that database, by their names without the scope. */
-  list(): Promise<readonly RegisteredPipeline[]>;
-}
-
-export interface SavedElsewhere {
-  /** The offset's stored name. */
-  readonly name: string;
-  /** Without its rows in the SQL store, this database would get another name. */
-  readonly canLeave: boolean;
-}
-
-export interface FormerOffset extends RegisteredPipeline {
-  /** The other pipelines whose checkpoint in the SQL store is this database's own. Empty if the offset is this database's too. */
-  readonly neighbours: readonly {
-    readonly pipeline: string;
-    /** It also has an offset for that other database. */
-    readonly runsInBoth: boolean;
-  }[];
 }
 
 /** The name under which the offset and dead letters are stored, such as `orders@3`. Controls use the pipeline's name. */

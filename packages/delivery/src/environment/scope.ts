@@ -2,8 +2,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import type { IdentifiedDatabase } from '@strandline/core';
 
 /*
- * The text of a stored name. `orders/shop.3f9a1c0e.5d41402a` is the pipeline `orders` with a scope. The scope has a derived part,
- * `shop.3f9a1c0e`, for the database and its server, and may have a random part. A plain name has no scope.
+ * The text of a stored name. `orders/shop.3f9a1c0e.5d41402a9f3b` is the pipeline `orders` with a scope. The scope has a derived part,
+ * `shop.3f9a1c0e`, for the database and server on which it began, and a random part. That has 8 digits or is missing if an
+ * earlier release began the environment, and a plain name has no scope at all.
  */
 
 /** No pipeline or replay has it in its name. */
@@ -24,14 +25,15 @@ export function derivedScope({ server, name }: Pick<IdentifiedDatabase, 'server'
   return `${name.replaceAll(/[^\w-]/g, '_')}.${hash.slice(0, 8)}`;
 }
 
-export function randomPart(): string {
-  return `.${randomBytes(4).toString('hex')}`;
+export function randomPart(hasPlainKeys = false): string {
+  return `.${randomBytes(hasPlainKeys ? 4 : 6).toString('hex')}`;
+}
+
+/** It is read from the offset's name, so that it survives the loss of the SQL store. */
+export function keyPartOf(scope: string): string | null {
+  return /^[^.]*\.\w+\.(\w{12})$/.exec(scope)?.[1] ?? null;
 }
 
 export function derivedPartOf(scope: string): string {
   return scope.split('.', 2).join('.');
-}
-
-export function hasRandomPart(scope: string): boolean {
-  return derivedPartOf(scope) !== scope;
 }

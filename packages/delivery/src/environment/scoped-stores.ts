@@ -1,17 +1,25 @@
 import type { ControlStore, DeadLetterStore, FormerControls, OffsetStore } from '@strandline/core';
 import { overlay } from '../support/overlay.js';
-import { fieldsOf, recordsOf, SCOPE_FIELD } from '../support/progress.js';
-import type { OffsetNames } from './offset-names.js';
+import { fieldsOf, isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
+import type { Environment } from './environment.js';
+import { OtherPipelines } from './other-pipelines.js';
+import { joinName, SEPARATOR, splitName } from './scope.js';
+import type { Surroundings } from './surroundings.js';
 
 type Named = (name: string, ...rest: unknown[]) => Promise<unknown>;
 
-/** The offset store as one environment sees it, apart from `list`. */
-export function scopedOffsets(
-  store: OffsetStore,
-  names: OffsetNames,
-  pipeline: string,
-  address: string | undefined,
-): OffsetStore {
+/** The offset store as one environment sees it. A name from a listing keeps the scope that it has. */
+export function scopedOffsets(around: Surroundings, environment: Environment): OffsetStore {
+  const { name: pipeline, offsets: store, database } = around;
+  const others = new OtherPipelines(around, environment);
+  // `orders#replay` belongs to `orders`.
+  const ownerOf = (name: string): string => name.replace(/#.*/, '');
+  const storedName = async (name: string, isWrite = false): Promise<string> => {
+    const { bare, scope } = splitName(name);
+    if (name.includes(SEPARATOR)) return joinName(bare, scope);
+    const theirs = ownerOf(name) === pipeline ? null : await others.scopeOf(ownerOf(name));
+    return joinName(name, theirs ?? (await (isWrite ? environment.scopeToWrite() : environment.scope())));
+  };
   /** @param writes the methods that leave something behind. A status report expires. */
   const scoped = <Part extends object>(
     part: Part,
@@ -23,7 +31,7 @@ export function scopedOffsets(
       .map((method): [keyof Part, Named] => [
         method,
         async (name, ...rest) => {
-          const stored = await (writes.includes(method) ? names.forWriting(name) : names.stored(name));
+          const stored = await storedName(name, writes.includes(method));
           return (part[method] as Named).call(part, stored, ...rest);
         },
       ]);
@@ -36,18 +44,21 @@ export function scopedOffsets(
     bookmarks: overlay(bookmarks, scoped(bookmarks, ['list', 'get', 'delete'], ['create'])),
     instances: instances && overlay(instances, scoped(instances, ['report', 'leave', 'list'])),
     controls: controls && overlay(controls, scoped(controls, ['load', 'newer', 'remove'], ['change'])),
+    list: () => others.list(),
     async load(name) {
-      const stored = await names.stored(name);
+      const stored = await storedName(name);
       const offset = await store.load(stored);
-      if (recordsOf(offset?.identity ?? {}).checkpoint !== undefined || !names.isSettled(name)) return offset;
-      await names.recheck(name);
-      const now = await names.stored(name);
+      const { identity = {} } = offset ?? {};
+      if (recordsOf(identity).checkpoint !== undefined || isOfReplay(identity)) return offset;
+      if (name === pipeline) await environment.recheck();
+      else await others.recheck(name);
+      const now = await storedName(name);
       return now === stored ? offset : store.load(now);
     },
     async claim(name, seed, ...rest) {
-      const stored = await names.forWriting(name);
+      const stored = await storedName(name, true);
       // A planned first offset has had no owner. Without an address, another environment could take it for its own.
-      const ownerAddress = name === pipeline ? address : undefined;
+      const ownerAddress = name === pipeline ? database.address : undefined;
       const identity = { ...fieldsOf({ ownerAddress }), ...seed.identity };
       return store.claim(stored, { ...seed, identity }, ...rest);
     },
@@ -55,13 +66,13 @@ export function scopedOffsets(
 }
 
 /** A SQL store whose checkpoints say where the last owner kept the offset. */
-export function recordingScope(store: DeadLetterStore, names: OffsetNames): DeadLetterStore {
+export function recordingScope(store: DeadLetterStore, environment: Environment): DeadLetterStore {
   const { checkpoints } = store;
   if (checkpoints === undefined) return store;
   return overlay(store, {
     checkpoints: overlay(checkpoints, {
       async save(fence, checkpoint) {
-        const identity = { ...checkpoint.identity, [SCOPE_FIELD]: await names.scope(fence.pipeline) };
+        const identity = { ...checkpoint.identity, [SCOPE_FIELD]: await environment.scope() };
         return checkpoints.save(fence, { ...checkpoint, identity });
       },
     }),

@@ -10,7 +10,6 @@ import { ControlMemory } from '../checkpoint/control-memory.js';
 import { OffsetClaim } from '../checkpoint/offset-claim.js';
 import { inOperation } from '../checkpoint/operation.js';
 import { checkpointsOf } from '../checkpoint/progress.js';
-import type { Stored } from '../checkpoint/url-database.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../engine/handlers.js';
@@ -164,25 +163,23 @@ export class LogRunner implements Runner {
    * process took over.
    */
   async #acquire(): Promise<Acquired | null> {
-    const { config, lifecycle, log, guard } = this.#options;
+    const { config, lifecycle, log } = this.#options;
     const [recovery, { signal }] = [this.#recovery, lifecycle];
-    // Recovery may write before the source opens. The start has made the first check.
-    if (lifecycle.hasWorked) {
-      await guard?.check('read');
-      await guard?.check('take over');
-    }
+    // Recovery may write before the source opens. The command that delivers a repair has made its checks, and records no address.
+    const environment = config.isRepairOnly === true ? undefined : config.environment;
+    await environment?.enter();
     // A first start creates its slot before it saves an offset. If that save failed, the slot would hold the log for nobody.
-    else await config.offsets.checkWritable?.(storedAs(config));
+    if (!lifecycle.hasWorked) await config.offsets.checkWritable?.(storedAs(config));
     const isNewServer = await recovery.beforeOpen();
     // Only the owner must be able to write, but a standby that could never take over should say so now.
     if (!lifecycle.hasWorked) await config.sqlControls?.prepare().catch(unlessOutage);
     if (!lifecycle.hasWorked) await resetForSnapshot(config, { pipeline: config.name, signal, log });
-    const claim = new OffsetClaim(config, isNewServer, guard?.approveClaim.bind(guard));
+    const claim = new OffsetClaim(config, isNewServer);
     const stream = await this.#openStream(claim).catch(async (error: unknown): Promise<undefined> => {
       if (error instanceof OwnershipLostError) return;
-      // Another server's offset looks like a gap or a restore, and a repair would replace it.
+      // A move may have been confirmed meanwhile. The offset then looks like a gap or a restore, and a repair would replace it.
       const isPermanent = error instanceof StrandlineError && !error.transient;
-      if (isPermanent && claim.progress.saved !== null) await guard?.check('take over');
+      if (isPermanent && claim.progress.saved !== null) await environment?.enter();
       await recovery.recover(error, claim.progress.saved);
     });
     if (stream === undefined) return null;
@@ -210,20 +207,12 @@ export class LogRunner implements Runner {
   }
 
   async #openStream(claim: OffsetClaim): Promise<SourceStream> {
-    const { config, lifecycle, log, guard } = this.#options;
+    const { config, lifecycle, log } = this.#options;
     const opened = new AbortController();
-    // The source loads once it has the lock. Another owner may have recorded its database while this process stood by.
-    const loadChecked: OpenRequest['load'] = async () => {
-      const offset = await claim.load();
-      // The claim checks for a physical copy, because only then is it certain who has the lock.
-      const known = { stored: (): Stored => claim.progress, address: (): undefined => undefined };
-      if (!opened.signal.aborted) await guard?.check('start', known);
-      return offset;
-    };
     let following: Promise<void> | undefined;
     const request: OpenRequest = {
       pipeline: config.name,
-      load: loadChecked,
+      load: claim.load,
       hasRun: claim.hasRun,
       claim: (seed, server) => {
         claim.server = server;

@@ -1,6 +1,5 @@
 import type { Logger, PipelineOffsets } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
-import type { IdentityGuard } from '../identity/guard.js';
 import type { Session } from '../session/session.js';
 import type { InstanceDetails } from '../status/instance-details.js';
 import type { RunnerStatus } from '../status/status.js';
@@ -16,8 +15,6 @@ export interface RunnerOptions {
   readonly lifecycle: Lifecycle;
   readonly happenings: Happenings;
   readonly recovery: Pick<Recovery, 'forRunner'>;
-  /** Absent if a command has just made its checks. */
-  readonly guard?: IdentityGuard | undefined;
   /** See `SessionOptions`. */
   readonly onReplayHold?: (() => void) | undefined;
   /** Absent if nobody can wait for an event. */

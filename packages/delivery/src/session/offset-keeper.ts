@@ -9,8 +9,8 @@ const CHECK = 1_000;
 
 /**
  * Writes the offset and the bookmarks again when the offset store has lost them. Commits alone do not: an idle pipeline
- * makes none, and its next start would find an offset behind the log that it has released. It also keeps the offset's
- * record of the source's running server current.
+ * makes none, and its next start would find an offset behind the log that it has released. It also keeps the running
+ * server current, in the offset and in the environment's record.
  */
 export class OffsetKeeper {
   readonly #context: SessionContext;
@@ -25,13 +25,12 @@ export class OffsetKeeper {
   #checking: Promise<void> = Promise.resolve();
   readonly #closing = new AbortController();
   /** The stream's count of reconnects when the server was last asked. Null if it has to be asked. */
-  #askedAt: number | null;
+  #askedAt: number | null = null;
 
   constructor(context: SessionContext, committer: Committer) {
     this.#context = context;
     this.#committer = committer;
     this.#restored = context.counters.commits.restored;
-    this.#askedAt = committer.ownerServer === undefined ? null : 0;
   }
 
   /** In a partitioned pipeline, only the owner of the first partition does this. */
@@ -70,13 +69,16 @@ export class OffsetKeeper {
   async #learnServer(): Promise<void> {
     const { config, stream, log } = this.#context;
     const database = databaseOf(config.source);
-    if (database?.runningServer === undefined) return;
+    if (database === undefined) return;
     const { state, reconnects } = stream.status();
     if (state === 'reconnecting' || reconnects === this.#askedAt) return;
     this.#askedAt = reconnects;
     try {
       const request = { pipeline: config.name, signal: this.#closing.signal, log };
-      this.#committer.ownerServer = await database.runningServer(request);
+      // The claim has asked, unless the source has reconnected since.
+      const claimed = reconnects === 0 ? this.#committer.ownerServer : undefined;
+      this.#committer.ownerServer = claimed ?? (await database.identify(request)).runningServer;
+      await config.environment?.reached(this.#committer.ownerServer);
     } catch (error) {
       this.#askedAt = null;
       log.debug({ err: errorFields(error) }, 'Cannot ask which server the source has reached.');
@@ -112,15 +114,13 @@ export class OffsetKeeper {
   }
 
   /**
-   * A config with another source, or with a copy of this one, may share the offset store but not the SQL store. It can then detect that this
-   * pipeline is running only by its commits.
+   * Another environment may share the offset store but not the SQL store. Its `offsets remove` can detect that this pipeline is running
+   * only by its commits.
    */
   #needsKeepAlive(): boolean {
     const isIdle = this.#committer.savedRevision === this.#checkedRevision;
     this.#checkedRevision = this.#committer.savedRevision;
-    const { config } = this.#context;
-    const mayBeCopied = databaseOf(config.source) !== undefined;
-    return isIdle && !this.#closed && (config.deadLetters?.state !== undefined || mayBeCopied);
+    return isIdle && !this.#closed && this.#context.config.deadLetters?.state !== undefined;
   }
 
   async #keepBookmarks(found: readonly Bookmark[]): Promise<void> {

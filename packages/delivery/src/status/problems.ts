@@ -3,7 +3,6 @@ import {
   isServerAway,
   pasteable,
   strandline,
-  type Hazard,
   type Remedy,
   type StrandlineError,
 } from '@strandline/core';
@@ -28,6 +27,7 @@ import { halfRebuiltProblems } from './half-rebuilt.js';
 import { count, problem, span, type Found, type Overrides } from './problem-text.js';
 import { retainedLogProblems } from './retained-log.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
+import type { Doubt } from '../environment/questions.js';
 import { problemOf } from '../support/errors.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */
@@ -66,14 +66,10 @@ export interface StoreFacts {
   readonly noOwner: 'no offset' | 'stopped' | 'standbys only' | 'repairing' | 'not reporting' | null;
   /** The open transaction for which a process that is not the owner yet waits. */
   readonly waitsFor?: InstanceDetails['waitsFor'];
-  /** The pipeline's offset has this name for a database that this one has replaced, or was copied from. */
-  readonly former?: Remedy & { readonly name: string; readonly hasCheckpoint: boolean };
-  /** The offset was saved from another server, of which this one may be a physical copy. */
-  readonly otherServer?: Hazard | null | undefined;
+  /** The question about the environment with which a start would stop, whether or not a process reports here. */
+  readonly doubt?: Doubt | null | undefined;
   /** The error with which a start would stop. */
   readonly refusal?: StrandlineError | null | undefined;
-  /** The same beside processes of an earlier release, until `setup`. The SQL store may not exist, so its other facts mean nothing. */
-  readonly setupRefusal?: StrandlineError | null | undefined;
   /** The latest first. */
   readonly failures: readonly (Remedied & {
     readonly process: string;
@@ -182,11 +178,15 @@ export function parkedKeysOf({ parked, releasing, overflowing }: InstanceDetails
 }
 
 function* storeProblems(stores: StoreFacts): Generator<Found> {
-  const { errors, failures, noOwner, former, otherServer, hasUnreadableOwner, unownedPartitions } = stores;
-  const { refusal, setupRefusal } = stores;
-  if (setupRefusal) {
-    const message = `a start meets ${setupRefusal.code}. ${problemOf(setupRefusal)}`;
-    yield problem('FAILED', message, { action: setupRefusal, causeCode: setupRefusal.code });
+  const { errors, failures, noOwner, doubt, refusal, hasUnreadableOwner, unownedPartitions } = stores;
+  // The SQL store may be a copy, or may not exist, so its other facts mean nothing.
+  if (doubt) {
+    const { code } = doubt.error;
+    const message = `a start meets ${code}. ${problemOf(doubt.error)}`;
+    const details = { action: doubt.error, causeCode: code };
+    yield noOwner === null || doubt.awaitsSetup === true
+      ? problem('FAILED', message, details)
+      : problem('NO_OWNER', `${NO_OWNER.stopped}, and ${message}`, details);
     return;
   }
   for (const { place, error, ...remedied } of errors) {
@@ -208,40 +208,16 @@ function* storeProblems(stores: StoreFacts): Generator<Found> {
       'OWNER_NOT_REPORTING',
       "a process holds the pipeline's slot or lock, but does not report as its owner",
     );
-  else if (noOwner !== null && former !== undefined)
-    yield { ...awaitsConfirmation(former, refusal), follows };
-  else if (
-    (noOwner === 'stopped' || noOwner === 'no offset') &&
-    refusal &&
-    !(otherServer && refusal.code === 'PIPELINE_IDENTITY')
-  ) {
+  else if ((noOwner === 'stopped' || noOwner === 'no offset') && refusal) {
     const message = `${NO_OWNER.stopped}, and a start meets ${refusal.code}. ${problemOf(refusal)}`;
     yield problem('NO_OWNER', message, { action: refusal, causeCode: refusal.code, follows });
-  } else if (noOwner !== null && otherServer)
-    yield problem(
-      'NO_OWNER',
-      `no process is running the pipeline here, and the saved position is another server's (PIPELINE_IDENTITY). ${otherServer.problem}`,
-      { action: otherServer, causeCode: 'PIPELINE_IDENTITY' },
-    );
-  else if (noOwner !== null) {
+  } else if (noOwner !== null) {
     const action = 'If this outlasts a takeover, check that the owner can reach the offset store';
     yield problem('NO_OWNER', NO_OWNER[noOwner], noOwner === 'standbys only' ? { action } : {});
   }
   if (unownedPartitions !== null) yield problem('PARTITIONS_UNOWNED', `no process owns ${unownedPartitions}`);
   if (hasUnreadableOwner)
     yield problem('REPORT_UNREADABLE', 'cannot read the status of the owner, which runs a different release');
-}
-
-function awaitsConfirmation(
-  former: NonNullable<StoreFacts['former']>,
-  refusal: StoreFacts['refusal'],
-): Found {
-  const found = former.hasCheckpoint ? 'its progress is that of' : 'this database may have replaced';
-  return problem(
-    'NO_OWNER',
-    `no process is running the pipeline here, and ${found} another database (${former.name})${refusal ? `, so a start stops with ${refusal.code}` : ''}`,
-    refusal ? { action: refusal, causeCode: refusal.code } : { action: former },
-  );
 }
 
 /** A failed process is reported for a minute. Its remedy may have been followed meanwhile, and must not be offered again. */
@@ -305,15 +281,7 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     );
   else if (state === 'running' && !owned)
     yield problem('REOPENING', 'the process lost ownership of the pipeline; reopening');
-  const otherServer = facts.stores?.otherServer;
-  // After a failover to a new address, the owner waits for a server that will not return.
-  if (source?.state === 'reconnecting' && otherServer)
-    yield problem(
-      'SOURCE_UNREACHABLE',
-      `the owner cannot read its server, and this config leads to another one (PIPELINE_IDENTITY). ${otherServer.problem}`,
-      { action: otherServer, causeCode: 'PIPELINE_IDENTITY' },
-    );
-  else if (source?.state === 'reconnecting') yield reconnecting(source.failure, source.failureRemedy);
+  if (source?.state === 'reconnecting') yield reconnecting(source.failure, source.failureRemedy);
   else if (source?.readOnly === true)
     yield problem('SOURCE_READ_ONLY', 'the source is read-only and does not replicate: no event can arrive');
   else if (source?.withheld !== undefined)

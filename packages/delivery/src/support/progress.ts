@@ -27,7 +27,7 @@ export interface Records {
   readonly historyMark?: string | undefined;
   /** Dead letters from before a change of `outboxes`, or a move of the offset, lie ahead of the watermark. */
   readonly isRenumbered?: boolean | undefined;
-  /** The database in the URL that the pipeline belongs to. See `checkpoint/url-database.ts`. */
+  /** On MySQL and MariaDB, the database in the owner's URL, which need not be the outbox's. */
   readonly urlDatabase?: string | undefined;
   /**
    * `yes` from every owner that has a SQL store. A process of 0.7.0 without one then refuses to start. It would pass the parked events
@@ -38,7 +38,7 @@ export interface Records {
   readonly ownerAddress?: string | undefined;
   /** The running server behind that address. It can be absent until the owner's first commits. */
   readonly ownerServer?: string | undefined;
-  /** Those of the owner that the last declared failover has fenced. See `identity/failover.ts`. */
+  /** The addresses that confirmed moves have fenced, and the server of the last one. See `environment/place.ts`. */
   readonly fencedAddress?: string | undefined;
   readonly fencedServer?: string | undefined;
 }
@@ -66,7 +66,7 @@ export interface Progress extends Records {
   readonly isCommitted: boolean;
 }
 
-/** Only in a checkpoint: the scope of the offset's name. See `environment/offset-names.ts`. */
+/** Only in a checkpoint: the scope of the offset's name. See `environment/scope.ts`. */
 export const SCOPE_FIELD = 'offsetScope';
 
 const FIELDS: readonly string[] = [
@@ -173,16 +173,11 @@ export function unbound(identity: SourceIdentity): SourceIdentity {
   return withRecords(identity, { checkpoint: undefined, ahead: undefined });
 }
 
-/**
- * The identity for an offset that an operator puts in place of another. The pause, the holds, the dead letters and the last owner stay the same.
- *
- * @param database replaces the recorded database. Otherwise that stays in the checkpoint or, without one, in the offset.
- */
-export function replacing(saved: Offset | null, identity: SourceIdentity, database?: string): SourceIdentity {
-  const { controls, urlDatabase, checkpoint } = recordsOf(saved?.identity ?? {});
+/** The identity for an offset that an operator puts in place of another. The pause, the holds, the dead letters and the last owner stay the same. */
+export function replacing(saved: Offset | null, identity: SourceIdentity): SourceIdentity {
+  const { controls, urlDatabase } = recordsOf(saved?.identity ?? {});
   const { lettersWait } = saved?.identity ?? identity;
-  const kept = checkpoint === undefined ? urlDatabase : undefined;
-  const records = { controls, ...ownersOf(saved?.identity), lettersWait, urlDatabase: database ?? kept };
+  const records = { controls, ...ownersOf(saved?.identity), lettersWait, urlDatabase };
   return withRecords(unbound(identity), records);
 }
 

@@ -1,8 +1,7 @@
-import type { IdentifiedDatabase, OffsetSeed, ServerTrace } from '@strandline/core';
+import type { IdentifiedDatabase } from '@strandline/core';
 import { tableNameOf, TablePattern } from '@strandline/source-kit';
 import { DATABASE_PLACE, MYSQL_START_TIME, type MysqlClient } from '@strandline/sql';
 import { listMatching } from '../catalog/definitions.js';
-import { LogFiles } from '../catalog/log-files.js';
 import { readFacts, readLogin } from '../catalog/server.js';
 import { databaseAnchor } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -10,7 +9,6 @@ import { isTransient } from '../connection/connect-errors.js';
 import { queryRows } from '../connection/connection.js';
 import { StartRecord } from './start-record.js';
 import { sharesHistory, isHidden } from './whose-offset.js';
-import { compareFiles, parseLogPosition } from '../position/position.js';
 
 type InSession = <T>(operation: (sql: MysqlClient) => Promise<T>) => Promise<T>;
 
@@ -19,14 +17,27 @@ export async function identifyDatabase(
   { outbox }: MysqlConfig,
   inSession: InSession,
 ): Promise<IdentifiedDatabase> {
-  const { facts, login, place } = await inSession(async (sql) => ({
+  const { facts, login, row, runningServer } = await inSession(async (sql) => ({
     facts: await readFacts(sql),
     login: await readLogin(sql),
-    place: (await queryRows(sql, `select ${DATABASE_PLACE.mysql} as place`))[0]?.['place'] ?? '',
+    row: (
+      await queryRows(sql, `select ${DATABASE_PLACE.mysql} as place /*M! , @@gtid_binlog_state as gtids */`)
+    )[0],
+    runningServer: await readRunningServer(sql),
   }));
+  const place = row?.['place'] ?? '';
   const folded = (text: string): string => (login.ignoresCase ? text.toLowerCase() : text);
   const name = folded((outbox && tableNameOf(outbox).schema) ?? login.database);
+  const cluster = {
+    source: 'mysql',
+    flavour: facts.flavour,
+    server: facts.server,
+    ...(facts.galera && facts.galera.cluster !== '' && { galera: facts.galera.cluster }),
+    gtids: row?.['gtids'] ?? '',
+  };
   return {
+    runningServer,
+    seed: { identity: { ...cluster, table: `${name}.*`, urlDatabase: login.database }, watermark: '' },
     name,
     place,
     user: login.user,
@@ -44,7 +55,6 @@ export async function identifyDatabase(
         return isThisServer && (await isGone(sql, new TablePattern(table, ''))) ? 'former' : 'other';
       });
     },
-    traceOf: (saved) => inSession((sql) => readTrace(sql, facts.server, saved)),
     showsStart: async (pipeline) =>
       name !== '' &&
       inSession(async (sql) => {
@@ -54,17 +64,7 @@ export async function identifyDatabase(
   };
 }
 
-/** The server keeps nothing for a reader. But its own binlog cannot end before a position that was read from it. */
-async function readTrace(sql: MysqlClient, server: string, { watermark }: OffsetSeed): Promise<ServerTrace> {
-  const position = parseLogPosition(watermark);
-  if (position?.server !== server) return { server: 'unknown', log: 'binlog' };
-  const files = await LogFiles.read(sql, server);
-  const file = files.names.at(-1) ?? '';
-  const isBeyond = compareFiles(position.at, { file, offset: files.sizeOf(file) ?? 0 }) > 0;
-  return { server: 'unknown', log: isBeyond ? 'none' : 'binlog' };
-}
-
-/** `SourceDatabase.runningServer`. A copy in a container can have its original's host name, port and ids, but starts at another time. */
+/** `IdentifiedDatabase.runningServer`. A copy in a container can have its original's host name, port and ids, but starts at another time. */
 export async function readRunningServer(sql: MysqlClient): Promise<string> {
   const [row] = await queryRows(sql, `select (${MYSQL_START_TIME}) as started`).catch((error: unknown) => {
     if (isTransient(error)) throw error;

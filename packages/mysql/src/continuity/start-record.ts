@@ -117,7 +117,7 @@ export class StartRecord {
 }
 
 /** Null if this table has no start record of the pipeline. */
-export async function readStartTime(
+async function readStartTime(
   sql: MysqlClient,
   starts: QualifiedName,
   outbox: QualifiedName,

@@ -141,7 +141,10 @@ export async function sharesHistory(
   if (identity['source'] !== 'mysql') return false;
   const position = parseLogPosition(watermark);
   if (facts.server === identity['server'] || facts.server === position?.server) return true;
-  const gtids = [position?.gtid ?? '', position?.executed ?? ''].filter((text) => text !== '').join(',');
+  // The record of an environment has no position, and on MariaDB has the GTIDs instead.
+  const gtids = [position?.gtid ?? '', position?.executed ?? '', identity['gtids'] ?? '']
+    .filter((text) => text !== '')
+    .join(',');
   if (facts.flavour !== identity['flavour']) return false;
   if (facts.galera !== null && 'galera' in identity) return !isOtherCluster(facts.galera, identity);
   if (facts.flavour === 'mysql') {

@@ -1,11 +1,10 @@
-import { advise, givingUp, question, warning, type Offset, type OffsetSeed } from '@strandline/core';
+import { question, warning, type Offset, type OffsetSeed } from '@strandline/core';
 import { endDryRun, type StartRequest } from '@strandline/source-kit';
 import { anchorOf } from '../catalog/source-tables.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { afterLostOffset, DELIVER_BINLOG, setOffset } from '../config/remedies.js';
+import { afterLostOffset, DELIVER_BINLOG } from '../config/remedies.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
-import { sharesHistory } from '../continuity/whose-offset.js';
 import { offsetLost, StartRecord } from '../continuity/start-record.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 
@@ -37,16 +36,7 @@ export async function onlyOnce(
   const startedAt = await withSession(connector, async (sql) =>
     (await StartRecord.find(sql, table, pipeline)).startedAt(),
   );
-  if (startedAt !== null) {
-    const shared = await sharedTable(live);
-    if (shared === null) throw offsetLost(pipeline, startedAt);
-    if (live.config.firstStart !== 'snapshot') throw lostOrShared(pipeline, startedAt, shared);
-    live.log.warn(
-      { startedAt },
-      `This environment has shared the pipeline ${pipeline} of ${shared}. It now starts a pipeline of its own.`,
-    );
-    return open;
-  }
+  if (startedAt !== null) throw offsetLost(pipeline, startedAt);
   const claim = (seed: OffsetSeed): Promise<Offset> =>
     withSession(connector, async (sql) => {
       endDryRun(open);
@@ -62,35 +52,6 @@ export async function onlyOnce(
       return offset;
     });
   return { ...open, claim };
-}
-
-/**
- * The outbox of another database that this environment has read under the pipeline's name; null if there is no sign of that. A start
- * record is kept for the URL's database, and names the table without its own. So a staging process that once took over `shop.outbox`
- * has left a record that seems to be about `shop_staging.outbox`. From the first start with a SQL store on, the checkpoint shows a lost
- * offset.
- */
-async function sharedTable(live: LogOptions): Promise<string | null> {
-  const shared = await live.config.defaults?.sharedOffset();
-  const table = shared?.identity['table'] ?? '';
-  if (!shared || !table.endsWith(`.${anchorOf(live).name}`)) return null;
-  return (await withSession(live.connector, (sql) => sharesHistory(sql, live.facts, shared))) ? table : null;
-}
-
-/** A pipeline that had no SQL store, and has just changed its offset store, leaves the same signs as one that was shared. */
-function lostOrShared(pipeline: string, startedAt: string, table: string): Error {
-  return new MysqlSourceError(
-    'MYSQL_OFFSET_MISSING',
-    `The pipeline ${pipeline} first started at ${startedAt}, but the offset store has an offset only for ${table}. A first start would skip the undelivered rows.`,
-    question(
-      'Has this environment had an offset of its own?',
-      ['it has', advise`go back to that Redis or directory, or ${DELIVER_BINLOG}`],
-      [
-        `it has only shared the pipeline of ${table}`,
-        givingUp(advise`run ${setOffset('now')}.`, 'the rows that are in the outbox now'),
-      ],
-    ),
-  );
 }
 
 /**

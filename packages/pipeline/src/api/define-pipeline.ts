@@ -20,8 +20,7 @@ import {
 } from '@strandline/delivery';
 import {
   checkFirstStart,
-  keepPlainName,
-  setupRefusal,
+  confirmSetup,
   countUnread,
   erase,
   OnGap,
@@ -50,7 +49,6 @@ import { BookmarkOperations, type BookmarkClient } from '../operations/bookmarks
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
 import { diagnoseSource, diagnoseStores, rehearseStart } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
-import { findFormerOffset, findOtherServer } from '../operations/former-offset.js';
 import { findRecordedKey } from '../operations/recorded-key.js';
 import { HistoryOperations, type HistoryClient } from '../operations/history.js';
 import { OffsetOperations, type OffsetClient } from '../operations/offsets.js';
@@ -231,18 +229,16 @@ class PipelineFacade extends LivePipeline implements Pipeline {
       options && {
         options,
         projection: this.#projection(),
-        refuseCopy: () => context.identity.checkEnvironment('take over'),
         inboxNeeds,
         storedOffsets,
         offsetOfDroppedDatabase: () =>
           offsetOfDroppedDatabase(config.source, storedOffsets, { pipeline: config.name, signal, log }),
         reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
-        formerOffset: () => findFormerOffset(config),
-        otherServer: () => findOtherServer(config, context.signal),
+        standing: async () => (await config.environment?.look()) ?? null,
         startRefusal: (signal, hasFailed) => adviseNextStart(config, signal, hasFailed),
-        checkFirstStart: (signal) => checkFirstStart(config, SILENT_LOG, { signal }),
-        setupRefusal: () => setupRefusal(config),
-        keepPlainName: (isConfirmed) => keepPlainName(config, isConfirmed),
+        checkFirstStart: (signal) =>
+          checkFirstStart(config, { pipeline: config.name, signal, log: SILENT_LOG }),
+        confirmSetup: () => confirmSetup(config),
         rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),
       }

@@ -1,9 +1,8 @@
-import type { Hazard, InboxNeeds, StrandlineError } from '@strandline/core';
-import type { AnyPipelineOptions, LoadingPipelineOptions } from '@strandline/delivery';
+import type { InboxNeeds, StrandlineError } from '@strandline/core';
+import type { AnyPipelineOptions, Standing, LoadingPipelineOptions } from '@strandline/delivery';
 import type { Projection } from '@strandline/recovery';
 import type { DestroyItem } from '../operations/destroy/destroy.js';
 import type { Reset } from '../operations/destroy/plan.js';
-import type { FormerOffsetView } from '../operations/former-offset.js';
 import type { StoredOffsets } from '../operations/stored-offsets/stored-offsets.js';
 import type { Pipeline } from './pipeline.js';
 
@@ -20,22 +19,16 @@ export interface PipelineInternals {
   inboxNeeds(): Promise<readonly InboxNeeds[]>;
   /** `destroy` for a pipeline that begins anew in its database. */
   reset(keepsInbox: boolean, together?: Reset['together']): Promise<readonly DestroyItem[]>;
-  /** Throws if the database is a physical copy of a running one, and records that as a start does. */
-  refuseCopy(): Promise<void>;
   /** The events in the log that a start would deliver; null if it would not begin there. */
   unreadEvents(signal: AbortSignal): Promise<number | null>;
-  /** For `status`. */
-  formerOffset(): Promise<FormerOffsetView | null>;
-  /** For `status`: another server has saved the offset. */
-  otherServer(): Promise<Hazard | null>;
+  /** What a start would find of its environment. Null for a source that has no place. */
+  standing?(): Promise<Standing | null>;
   /** For `status`: the error with which a start would stop, unless `onGap` repairs it. */
   startRefusal(signal: AbortSignal, hasFailed?: boolean): Promise<StrandlineError | null>;
-  /** Whether the next start is the first. Throws if that start would stop before it reads the rows. */
+  /** Whether the next start is the first. Throws if its starting line would stop it. */
   checkFirstStart(signal: AbortSignal): Promise<boolean>;
-  /** For `status`: the error of a start, if the pipeline is of an earlier release and has yet to be set up. */
-  setupRefusal(): Promise<StrandlineError | null>;
-  /** For `setup`: lets a pipeline of an earlier release start. Resolves with whether its offset has the plain name. */
-  keepPlainName(isConfirmed: boolean): Promise<boolean>;
+  /** For `setup`: stores that `standing` has no question. A config that imports 0.7.0 has neither method. */
+  confirmSetup?(): Promise<void>;
   /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. */
   rehearseStart(signal: AbortSignal): Promise<void>;
   /** The offsets of every environment in the pipeline's store. */

@@ -1,9 +1,7 @@
 import {
   failWith,
   findingsOf,
-  movedOrCopied,
   pass,
-  REPAIR_STEPS,
   StrandlineError,
   warn,
   type DiagnosisRequest,
@@ -13,7 +11,6 @@ import {
 } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import {
-  IdentityGuard,
   inLog,
   OffsetClaim,
   previewKeyMapping,
@@ -31,7 +28,7 @@ import {
   withSetupFirst,
 } from '@strandline/recovery';
 import { checkRepairCost } from './diagnose-repair.js';
-import { explainRefusal, refusalFrom } from './start-refusal.js';
+import { explainRefusal } from './start-refusal.js';
 
 // Doctor has no rules of its own about a start. It calls the functions that a start calls, and reports their errors.
 
@@ -87,13 +84,12 @@ export async function diagnoseStores(
   request: DoctorRequest,
 ): Promise<readonly Finding[]> {
   if (config.partitioned !== undefined) return [];
-  const [environment, checkpoint] = await Promise.all([
-    verdictOf(checkEnvironment(config, request)),
-    verdictOf(checkProgress(config)),
-  ]);
-  const firstStart = await verdictOf(
-    checkFirstStart(config, request.log, { signal: request.signal }).then(() => null),
-  );
+  const doubt = (await config.environment?.look().catch(() => null))?.doubt;
+  const environment = doubt ? failWith(doubt.error) : null;
+  // A start asks that first, and the answer may change all that follows.
+  const checkpoint = doubt ? null : await verdictOf(checkProgress(config));
+  const opening = { ...request, pipeline: config.name };
+  const firstStart = doubt ? null : await verdictOf(checkFirstStart(config, opening).then(() => null));
   const mapping = await verdictOf(checkKeys(config, request));
   const origin = await verdictOf(checkOrigin(config, request));
   // The source's checks report why the table cannot be read.
@@ -101,9 +97,9 @@ export async function diagnoseStores(
   return findingsOf(
     [
       {
-        /** Appears if the offset is being saved from another server, as for a physical copy. On MySQL and MariaDB also if the config names the outbox or the SQL store of what may be another environment. */
+        /** Appears if a start would ask which environment this is, as in a copy, after a move or under a new name. */
         check: 'pipeline-environment',
-        why: "A physical copy finds production's offset, and a table or schema that includes a database's name is the same for every URL. Two environments would then share one pipeline.",
+        why: "A copy would deliver production's waiting events, and a pipeline that only looks new would skip its own.",
         judge: () => environment,
       },
       {
@@ -113,9 +109,9 @@ export async function diagnoseStores(
         judge: () => checkpoint,
       },
       {
-        /** Appears if a first start would stop, because the pipeline may have run in a database that this one replaces, or the outbox is not that of the set-up. */
+        /** Appears if a first start would stop, because the outbox is not that of the set-up, or the SQL store has a history without any progress. */
         check: 'pipeline-first-start',
-        why: 'A first start skips the existing rows, which after a move include the undelivered events.',
+        why: 'A first start skips the rows that the set-up has listed, and delivers all others.',
         judge: () => firstStart,
       },
       {
@@ -144,23 +140,13 @@ export async function diagnoseStores(
 /** For `setup`: the checks of a start that read the whole outbox. It throws their refusal, and any failure of a store. */
 export async function rehearseStart(config: PipelineConfig, { signal, log }: DoctorRequest): Promise<void> {
   if (config.partitioned !== undefined) return;
-  const { former } = await requireProgress(config);
-  await checkFirstStart(config, log, { signal, withRows: true });
+  await requireProgress(config);
+  await checkFirstStart(config, { pipeline: config.name, signal, log }, true);
   await new OnGap(config, signal, log).rehearse();
-  if (former !== undefined) await new IdentityGuard(config, { signal, log }).approveCarryOver(former);
-}
-
-async function checkEnvironment(
-  config: PipelineConfig,
-  { signal, log }: DoctorRequest,
-): Promise<Verdict | null> {
-  const objection = (await new IdentityGuard(config, { signal, log }).objections('start')).at(-1);
-  if (objection === undefined) return null;
-  return objection.refuses ? failWith(refusalFrom(objection)) : warn(objection.problem, objection);
 }
 
 async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
-  const { saved, offset, owner, behind, former } = await requireProgress(config);
+  const { saved, offset, owner, behind } = await requireProgress(config);
   const repair = repairOf(offset?.watermark);
   if (repair !== null) {
     const lists = config.deadLetters?.idLists?.();
@@ -168,11 +154,6 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
     await new RepairPlan(lists, config.name, repair.plan).size(repair);
   }
   if (offset === null || owner === null) return null;
-  if (former?.isUnconfirmed === true)
-    return warn(
-      `the SQL store has the progress of another database, whose offset is ${former.place.name}`,
-      movedOrCopied(config.name, REPAIR_STEPS),
-    );
   // While an owner runs, the saved offset always seems a little older than the checkpoint.
   if (saved !== null && behind !== 'SQL store')
     return pass('the offset and the SQL store agree on where to resume');

@@ -22,7 +22,6 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { HistoryNotes, listsOf, withoutRefuted, type LogTarget } from '@strandline/recovery';
-import { findFormerOffset, type FormerOffsetView } from './former-offset.js';
 import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
@@ -30,10 +29,8 @@ import { planSkip, type SkipOptions, type SkippedEvent } from './skip-event.js';
 
 /** An offset, and the extent of its log. */
 export interface OffsetView {
-  /** Null when there is none: the pipeline never ran, was reset, or has `former`. */
+  /** Null when there is none: the pipeline never ran, or was reset. */
   readonly offset: Offset | null;
-  /** Present in a database that has moved or is a copy, until the move is confirmed or the copy is reset. */
-  readonly former?: FormerOffsetView;
   /** The offset that `undo` would restore. */
   readonly replaced: ReplacedOffset | null;
   /** Null if the log cannot be inspected; `trouble` says why. */
@@ -56,8 +53,8 @@ export type Review = (move: OffsetMove) => unknown;
 
 interface ReplaceOptions {
   /**
-   * Replaces the offset even if it belongs to an unrelated source, or the source is unreachable. On MySQL and MariaDB, the new offset
-   * also assigns the pipeline to the database of this config's URL.
+   * Replaces the offset even if it belongs to an unrelated source, or the source is unreachable. It never replaces the offset from
+   * another environment's database.
    */
   readonly force?: boolean | undefined;
 }
@@ -125,12 +122,10 @@ export class OffsetOperations implements OffsetClient {
     // and its end afterwards.
     const { state: before, trouble } = await this.#tryInspect();
     const offset = await offsets.load(name);
-    const former = await this.#former();
-    if (before === null) return { offset, ...former, replaced, log: null, trouble };
+    if (before === null) return { offset, replaced, log: null, trouble };
     const after = await this.#tryInspect();
     return {
       offset,
-      ...former,
       replaced,
       log: after.state && viewOf(offset, after.state, before.earliest),
       trouble: after.trouble,
@@ -148,7 +143,7 @@ export class OffsetOperations implements OffsetClient {
     const { position, identity } = await stamped(await locate(target, state, this.#context), state);
     const settled = read && (await withSettledAhead(this.#config, read));
     const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];
-    return this.#replace(read, { identity, watermark: position, completed }, state, review, options);
+    return this.#replace(read, { identity, watermark: position, completed }, state, review);
   }
 
   async reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
@@ -176,9 +171,7 @@ export class OffsetOperations implements OffsetClient {
     const replaced = await this.#context.offsets.replaced(this.#context.name);
     if (replaced === null) throw this.#noOffset('has no offset change to undo');
     const { offset } = replaced;
-    return offset === null
-      ? this.#replace(read, null, null, review)
-      : this.#restore(read, offset, review, options);
+    return offset === null ? this.#replace(read, null, null, review) : this.#restore(read, offset, review);
   }
 
   async export(): Promise<string> {
@@ -190,7 +183,7 @@ export class OffsetOperations implements OffsetClient {
   async import(text: string, review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
     const change = importText(this.#context.name, text);
     await this.#mayReplace(options);
-    return this.#restore(await this.#load(), change, review, options);
+    return this.#restore(await this.#load(), change, review);
   }
 
   /** Whether the offset's settled ranges hold. After a fork new events take their positions, and a SQL store that went back lacks their dead letters. */
@@ -206,7 +199,7 @@ export class OffsetOperations implements OffsetClient {
   }
 
   async #mayReplace({ force = false }: ReplaceOptions = {}): Promise<void> {
-    await this.#context.identity.checkEnvironment(force ? 'take over' : 'start');
+    await this.#context.identity.checkEnvironment('change');
     await this.#mustHaveStopped();
     await this.#context.identity.checkReplacement(force);
   }
@@ -221,16 +214,11 @@ export class OffsetOperations implements OffsetClient {
       throw running(this.#context.name, 'is owned by a process that does not report to this SQL store');
   }
 
-  async #restore(
-    read: Offset | null,
-    change: OffsetChange,
-    review?: Review,
-    options?: ReplaceOptions,
-  ): Promise<OffsetMove> {
+  async #restore(read: Offset | null, change: OffsetChange, review?: Review): Promise<OffsetMove> {
     const state = await inspect(this.#context);
     const { watermark: position, identity } = change;
     await mustBeReachable({ position, identity }, state, this.#context);
-    return this.#replace(read, await withSettledAhead(this.#config, change), state, review, options);
+    return this.#replace(read, await withSettledAhead(this.#config, change), state, review);
   }
 
   async #replace(
@@ -238,18 +226,12 @@ export class OffsetOperations implements OffsetClient {
     by: OffsetChange | null,
     state: LogState | null,
     review: Review = () => undefined,
-    { force = false }: ReplaceOptions = {},
   ): Promise<OffsetMove> {
     const move = moveOf(read, by, state);
     await review(move);
     // The review may have taken long.
     await mustNotRun(this.#context);
-    const database = force ? this.#context.source.urlDatabase?.name : undefined;
-    await this.#save(
-      this.#context.name,
-      read,
-      by && { ...by, identity: replacing(read, by.identity, database) },
-    );
+    await this.#save(this.#context.name, read, by && { ...by, identity: replacing(read, by.identity) });
     return move;
   }
 
@@ -269,15 +251,6 @@ export class OffsetOperations implements OffsetClient {
       if (!(error instanceof StrandlineError)) throw error;
       return { state: null, trouble: error };
     }
-  }
-
-  /** `show` also works while the SQL store is unreachable. */
-  async #former(): Promise<Pick<OffsetView, 'former'>> {
-    const former = await findFormerOffset(this.#config).catch((error: unknown) => {
-      if (error instanceof StrandlineError) return null;
-      throw error;
-    });
-    return former === null ? {} : { former };
   }
 
   #load(): Promise<Offset | null> {

@@ -8,14 +8,11 @@ import {
   type StartDiagnosis,
 } from '@strandline/core';
 import {
-  IdentityGuard,
   inLog,
   loadProgress,
   OffsetClaim,
-  PipelineError,
   problemOf,
   SILENT_LOG,
-  type Objection,
   type PipelineConfig,
 } from '@strandline/delivery';
 import { adviseSetup, checkFirstStart, OnGap } from '@strandline/recovery';
@@ -24,19 +21,6 @@ import { adviseSetup, checkFirstStart, OnGap } from '@strandline/recovery';
  * `verify` and `status` meet a fault in their own way: a reader finds that a slot is missing with `PG_HISTORY_GONE`, where a start
  * stops with `PG_SLOT_MISSING`. So that one cause has one name and one remedy, they ask what a start would say.
  */
-
-/** For a caller that has not checked the environment. At a new address this watches the offset, as a start does. */
-export async function findAnyRefusal(
-  config: PipelineConfig,
-  signal: AbortSignal,
-): Promise<StrandlineError | null> {
-  // The later checks meet the same failure of a store.
-  const objections = await new IdentityGuard(config, { signal, log: SILENT_LOG })
-    .objections('start')
-    .catch(() => []);
-  const refusal = objections.find(({ refuses }) => refuses);
-  return refusal === undefined ? findStartRefusal(config, signal) : refusalFrom(refusal);
-}
 
 /**
  * For `status`: a gap that the next start may repair by itself needs that start, and not the steps of a manual repair.
@@ -48,7 +32,7 @@ export async function adviseNextStart(
   signal: AbortSignal,
   hasFailed = false,
 ): Promise<StrandlineError | null> {
-  const refusal = await findAnyRefusal(config, signal);
+  const refusal = await findStartRefusal(config, signal);
   if (refusal === null || hasFailed || config.onGap !== 'repair') return refusal;
   const isRepairable = async (): Promise<boolean> =>
     (await loadProgress(config)).offset !== null && new OnGap(config, signal, SILENT_LOG).mayRepair(refusal);
@@ -58,10 +42,6 @@ export async function adviseNextStart(
     problemOf(refusal),
     advise`Start it with ${strandline('run')}. With onGap: 'repair' it repairs this gap if that is safe, and otherwise says what to do.`,
   );
-}
-
-export function refusalFrom(objection: Objection): StrandlineError {
-  return new PipelineError(objection.code ?? 'PIPELINE_IDENTITY', objection.problem, objection);
 }
 
 /**
@@ -105,10 +85,10 @@ async function checkStart(
   claim: OffsetClaim,
   { signal, log }: Pick<DiagnosisRequest, 'signal' | 'log'>,
 ): Promise<StrandlineError | null> {
-  const { name: pipeline, source, offsets } = config;
-  // This asks the source, whose error comes before the SQL store's.
-  await offsets.load(pipeline);
-  await checkFirstStart(config, log, { signal });
+  const { name: pipeline, source } = config;
+  const doubt = (await config.environment?.look())?.doubt;
+  if (doubt) return doubt.error;
+  await checkFirstStart(config, { pipeline, signal, log });
   const load: StartDiagnosis['load'] = () => claim.load().then((offset) => offset && inLog(offset));
   // With `startFrom`, the source does not make the first offset.
   if (config.startFrom !== undefined && (await load()) === null) return null;

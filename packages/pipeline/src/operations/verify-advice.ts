@@ -32,7 +32,9 @@ export function withAdvice(
 ): VerifyReport {
   const { gap, missing, undeliverable, doubts } = report;
   const repair = advise`Stop the pipeline, run ${REPAIR}, and start it again.`;
-  const remedy = gap === null && missing === undeliverable ? forDoubts(doubts) : remedyOf(refusal ?? repair);
+  const isSound =
+    gap === null && missing === undeliverable && !doubts.some(({ code }) => code === 'other-environment');
+  const remedy = isSound ? forDoubts(doubts) : remedyOf(refusal ?? repair);
   const causeCode = refusal?.causeCode ?? refusal?.code ?? gap?.code;
   const cause = causeCode !== undefined && { causeCode, gap: gap && { ...gap, causeCode } };
   return pasteable({ ...withPasteable(report, pipeline), ...cause, ...remedy }, pipeline);

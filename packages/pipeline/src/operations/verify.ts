@@ -1,7 +1,6 @@
 import { databaseOf, gapWaysOf, makePasteable, StrandlineError, warning } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
-  declareFailover,
   inOperation,
   PipelineError,
   problemOf,
@@ -9,6 +8,7 @@ import {
   Tasks,
   type OperationsContext,
   type PipelineConfig,
+  type Standing,
 } from '@strandline/delivery';
 import {
   acceptReformatted,
@@ -37,12 +37,16 @@ import {
 } from '@strandline/recovery';
 import { deliverRepair, type Delivery } from './deliver-repair.js';
 import { activeReports, mustNotRun, type IsHarmless } from './offsets.js';
-import { findAnyRefusal, findStartRefusal, isRefusedLogin } from './start-refusal.js';
+import { findStartRefusal, isRefusedLogin } from './start-refusal.js';
 import { withAdvice, withPasteable, withRepairAdvice } from './verify-advice.js';
 
 /** Milliseconds. */
 const REPORTS_EXPIRE_WITHIN = 15_000;
 const POLL = 250;
+
+const MOVE_RISK = 'The repair moves the pipeline here, and stops it there.';
+
+type Approval = Pick<Parameters<PlanRequest['approve']>[0], 'report' | 'orderProblem'>;
 
 /** `verify` and `repair`. Both end when the pipeline stops. */
 export class VerifyOperations {
@@ -56,7 +60,8 @@ export class VerifyOperations {
   }
 
   async verify(options: VerifyOptions): Promise<VerifyReport> {
-    const report = await this.#compare(options);
+    const compared = await this.#compare(options);
+    const report = withDoubt(compared, (await this.#config.environment?.look())?.doubt ?? null);
     const signal = this.#signalOf(options.signal);
     return withAdvice(report, await refusalAt(report, this.#config, signal), this.#context.name);
   }
@@ -93,7 +98,8 @@ export class VerifyOperations {
   async #failOver(options: RepairOptions): Promise<RepairReport> {
     const { name: pipeline, source, offsets, log } = this.#context;
     const request = { pipeline, signal: this.#signalOf(options.signal), log };
-    await declareFailover(this.#config, request);
+    if ((await this.#config.environment?.move()) === true)
+      log.warn({}, 'Declared a failover. The former owner is fenced.');
     const former = await activeReports(offsets, pipeline);
     // The reports of the former owner were replicated to this server, and have yet to expire.
     for (let waited = 0; waited < REPORTS_EXPIRE_WITHIN; waited += POLL) {
@@ -149,8 +155,13 @@ export class VerifyOperations {
     { review = refuseRisks, ...options }: RepairOptions,
     isFenced: IsHarmless,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
-    const approve: PlanRequest['approve'] = async ({ report, orderProblem: problem }, isAgain) => {
+    const { environment } = this.#config;
+    const { doubt } = (await environment?.look()) ?? {};
+    const move = doubt?.kind === 'moved' ? [`${problemOf(doubt.error)} ${MOVE_RISK}`] : [];
+    let isApproved = false;
+    const approve = async ({ report, orderProblem: problem }: Approval, isAgain: boolean): Promise<void> => {
       if (isAgain) return;
+      isApproved = true;
       if (problem !== null)
         context.log.warn(
           {
@@ -166,7 +177,7 @@ export class VerifyOperations {
       const isHarmless: IsHarmless = (one) =>
         isFenced(one) || (report.gap !== null && one.state === 'starting');
       await mustNotRun(this.#context, isHarmless);
-      await review(withPasteable(report, context.pipeline));
+      await review(withPasteable({ ...report, risks: [...move, ...report.risks] }, context.pipeline));
       // The review may have taken long.
       await mustNotRun(this.#context, isHarmless);
     };
@@ -175,6 +186,11 @@ export class VerifyOperations {
       const refuted = error && asGap(error, 'unusable');
       return planRepair({ ...locked, refuted }, { ...options, approve });
     });
+    // The move is recorded last, because a copy looks the same until the operator has confirmed it.
+    if (move.length > 0) {
+      if (!(isApproved as boolean)) await approve({ report: plan.found, orderProblem: null }, false);
+      await environment?.move();
+    }
     const planned = { ...plan, found: withPasteable(plan.found, context.pipeline) };
     if (at === null) return { ...planned, rows: 0, settled: 0, state: 'completed' };
     return { ...planned, ...(await deliverRepair(this.#config, context, at, options)) };
@@ -225,6 +241,13 @@ export class VerifyOperations {
   }
 }
 
+/** In a copy, the comparison is with the original's progress. */
+function withDoubt(report: VerifyReport, doubt: Standing['doubt']): VerifyReport {
+  if (doubt === null || doubt.kind === 'unfinished') return report;
+  const doubts = [...report.doubts, { code: 'other-environment' as const, problem: problemOf(doubt.error) }];
+  return { ...report, doubts, verdict: verdictOf(report.verdict === 'missing', doubts) };
+}
+
 function refuseRisks({ gap, risks }: VerifyReport): void {
   if (risks.length === 0) return;
   throw new PipelineError(
@@ -250,13 +273,17 @@ async function remainingDoubts(
 
 /** The error with which a start would stop at the gap, or at the missing rows. */
 async function refusalAt(
-  { gap, missing }: VerifyReport,
+  { gap, missing, doubts }: VerifyReport,
   config: PipelineConfig,
   signal: AbortSignal,
 ): Promise<StrandlineError | null> {
-  if ((gap === null && missing === 0) || databaseOf(config.source) === undefined) return null;
-  // A physical copy has a gap in production's offset, which is not its to repair.
-  const refusal = await findAnyRefusal(config, signal);
+  if (
+    (gap === null && missing === 0 && !doubts.some(({ code }) => code === 'other-environment')) ||
+    databaseOf(config.source) === undefined
+  )
+    return null;
+  // A copy has a gap in production's offset, which is not its to repair.
+  const refusal = await findStartRefusal(config, signal);
   if (refusal !== null || gap !== null) return refusal;
   // Only the table shows that a new server's log omits rows.
   return new OnGap(config, signal, SILENT_LOG).rehearse().then(

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { IdentifiedDatabase, OffsetSeed, ServerTrace, SourceIdentity } from '@strandline/core';
+import type { IdentifiedDatabase, SourceIdentity } from '@strandline/core';
 import { DATABASE_PLACE, SERVER_START } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
@@ -8,7 +8,6 @@ import { readSlots } from '../catalog/slot.js';
 import { serverNameOf, type PostgresConfig } from '../config/config.js';
 import { isTransient } from '../connection/connect-errors.js';
 import { withSession, type Connector } from '../connection/connection.js';
-import { formatLsn } from '../position/lsn.js';
 
 const NAME_LIMIT = 63;
 
@@ -18,9 +17,11 @@ export async function identifyDatabase(
   sql: pg.Client,
   { slot }: PostgresConfig,
 ): Promise<IdentifiedDatabase> {
-  const { name, place, user } = await selectRow<{ name: string; place: string; user: string }>(
+  const { name, place, user, started } = await selectRow<
+    Record<'name' | 'place' | 'user' | 'started', string>
+  >(
     sql,
-    `select current_database() as name, ${DATABASE_PLACE.postgres} as place, session_user as user`,
+    `select current_database() as name, ${DATABASE_PLACE.postgres} as place, session_user as user, ${SERVER_START} as started`,
   );
   const server = await readSystemIdentifier(connector, sql);
   return {
@@ -28,10 +29,11 @@ export async function identifyDatabase(
     place,
     user,
     server,
+    runningServer: started,
+    seed: { identity: { source: 'postgres', system: server, database: name }, watermark: '' },
     // A renamed database takes its SQL store along, so it needs no recognition here.
     relate: ({ identity: { database, system } }) =>
       Promise.resolve(database !== name ? 'other' : system === server ? 'same' : 'former'),
-    traceOf: (saved) => withSession(connector, (session) => readTrace(connector, session, saved)),
     // An administrator may have created a named slot for a new pipeline. Its first start resumes there too.
     showsStart: async (pipeline) =>
       slot === null &&
@@ -41,19 +43,7 @@ export async function identifyDatabase(
   };
 }
 
-async function readTrace(connector: Connector, sql: pg.Client, saved: OffsetSeed): Promise<ServerTrace> {
-  const { slot: name, serverStart, readAt = '', timeline } = saved.identity;
-  const [started, slots] = [await readRunningServer(sql), await readSlots(sql)];
-  const slot = slots.find((one) => one.name === name && one.isInThisDatabase);
-  const isAtPosition = slot !== undefined && saved.watermark.startsWith(`${formatLsn(slot.confirmed)}:`);
-  const log = isAtPosition ? 'slot at position' : slot === undefined ? 'none' : 'slot';
-  if (serverStart === started) return { server: 'this', serverStart, log };
-  // Both times are ISO 8601 in UTC. A promoted standby has also run beside its primary, but has a new timeline.
-  const ranBeside = readAt > started && timeline === String((await inspectServer(connector, sql)).timeline);
-  return { server: ranBeside ? 'other' : 'unknown', serverStart, log };
-}
-
-/** `SourceDatabase.runningServer`. A physical copy differs from its original in little but the microsecond of its start. */
+/** `IdentifiedDatabase.runningServer`. A physical copy differs from its original in little but the microsecond of its start. */
 export async function readRunningServer(sql: pg.Client): Promise<string> {
   return (await selectRow<{ started: string }>(sql, `select ${SERVER_START} as started`)).started;
 }

@@ -1,10 +1,11 @@
 import { advise, forPipeline, type Offset, type Remedy, type SourceIdentity } from '@strandline/core';
-import { decodeProgress, isSameLog, recordsOf, RETIRE } from '@strandline/delivery';
+import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
 import { ErasedKeys } from '../history/erased-keys.js';
 import { HistoryNotes } from '../history/notes.js';
 import type { Ledger } from '../ledger/ledger.js';
 import { START_ENTRIES } from '../ledger/records.js';
 import { leftBehind } from '../prune/blockers.js';
+import { RETIRE } from '../prune/held-back.js';
 import { idFor } from '../prune/history-guard.js';
 import type { KnownPipeline } from '../prune/registry.js';
 import { refusal, type EraseContext } from './context.js';

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import {
   advise,
+  databaseOf,
   strandline,
   StrandlineError,
   type DeadLetterStore,
@@ -10,7 +11,8 @@ import {
   type Source,
   type TableStamp,
 } from '@strandline/core';
-import { PipelineError } from '@strandline/delivery';
+import { PipelineError, recordPlace, type PipelineConfig } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
 import { inPages, Ledger } from '../ledger/ledger.js';
 import { BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from '../ledger/records.js';
 import { Edges, mappingOf, sampleOf } from './row-sample.js';
@@ -37,6 +39,10 @@ export interface SetupFindings {
    * dated before the set-up.
    */
   readonly isNew?: boolean;
+  /** The operator has said that this is not another pipeline under a new name. */
+  readonly isConsumer?: boolean;
+  /** The first start is to deliver the existing rows too. */
+  readonly isSnapshot?: boolean;
 }
 
 export interface SetupReader extends Omit<LogReaderRequest, 'from' | 'pipeline'> {
@@ -56,6 +62,8 @@ export interface RecordedSetup {
   readonly existing: number | null;
   /** An earlier set-up has drawn the line. */
   readonly isKept: boolean;
+  /** The line lists no row because the operator has asked for all. */
+  readonly isSnapshot?: boolean;
   /** The tables of the config that this line does not cover. */
   readonly unseen: readonly string[];
   readonly stamps: readonly TableStamp[];
@@ -75,21 +83,30 @@ export async function recordSetup(
   store: DeadLetterStore,
   pipeline: string,
   database: Database,
-  { wasEmpty, wasReset, isNew = false }: SetupFindings,
+  { wasEmpty, wasReset, isNew = false, isConsumer = false, isSnapshot = false }: SetupFindings,
   reader?: SetupReader,
 ): Promise<RecordedSetup | null> {
   const lists = store.idLists?.();
   if (((await store.checkpoints?.load(pipeline)) ?? null) !== null) return null;
   if (lists === undefined) return { existing: null, isKept: false, unseen: [], stamps: [] };
   await lists.prepare();
+  // It comes first, because a line without a record counts as an earlier release's.
+  const here = await (reader && databaseOf(reader.source)?.identify({ ...reader, pipeline }));
+  if (here !== undefined) await recordPlace(store, pipeline, here, { isNew, isConsumer });
   const read = (): Promise<Ledger> => Ledger.read(lists, pipeline);
   const { tables } = database.settings();
   const stamps = reader === undefined ? [] : await stampsOf(pipeline, reader);
   let ledger = await read();
   const earlier = lineIn(ledger);
   const found = foundNow(stamps, isNew || earlier?.found?.isNew === true);
-  const isKept = earlier !== null && (!wasEmpty || earlier.offset !== undefined);
-  if (!isKept && wasEmpty) {
+  const isKept = earlier !== null && (!(wasEmpty || isSnapshot) || earlier.offset !== undefined);
+  if (!isKept && isSnapshot) {
+    // This line lists no row, and holds for any table. Only in an empty outbox does it also show that the environment is new.
+    const note = ledger.get(SET_UP);
+    if (wasEmpty || note?.wasEmpty === true)
+      await ledger.set(SET_UP, { tables, wasEmpty: true, wasReset: wasReset || note?.wasReset === true });
+    else await ledger.set(LINE, { tables });
+  } else if (!isKept && wasEmpty) {
     await ledger.set(SET_UP, { tables, wasEmpty, wasReset, found });
     if (ledger.has(LINE)) await removeExistingRows(ledger);
   } else if (earlier !== null && reader?.isBinding !== true && unseenTables(earlier, database).length > 0) {
@@ -117,7 +134,8 @@ export async function recordSetup(
   if (line !== null && reader?.isBinding === true)
     await awaitFirstStart(lists, { pipeline, mapping: reader.source.keyMapping?.description ?? null });
   const unseen = line === null ? [] : unseenTables(line, database);
-  return { existing: line && (line.existing?.rows ?? 0), isKept, unseen, stamps };
+  const existing = line && (line.existing?.rows ?? 0);
+  return { existing, isKept, isSnapshot: existing === 0 && line?.found === undefined, unseen, stamps };
 }
 
 function foundNow(stamps: readonly TableStamp[], isNew: boolean): NonNullable<StartingLine['found']> {
@@ -199,4 +217,17 @@ function interrupted(): Error {
     advise`Run ${strandline('setup')} again.`,
     { transient: true },
   );
+}
+
+/** For `setup`: stores that the environment leaves no question, and lets a pipeline of an earlier release start. */
+export async function confirmSetup(config: PipelineConfig): Promise<void> {
+  const [{ name, environment, deadLetters }, lists] = [config, listsOf(config)];
+  await environment?.confirm(async () => {
+    // Beside an offset, commands would take missing tables for dropped ones. Existing ones wait for the start, which may convert them.
+    if ((await deadLetters?.migrate?.({ apply: false }))?.from === null)
+      await deadLetters?.migrate?.({ apply: true });
+    await lists?.prepare();
+    // `init` draws a line in an empty outbox, and so does a set-up that cannot reach the offset store.
+    if (lists !== undefined) await removeSetup(lists, await Ledger.read(lists, name), name);
+  });
 }

@@ -1,5 +1,4 @@
 import type { OutboxReader, Source } from '@strandline/core';
-import type { TableChange } from '@strandline/delivery';
 import type { StartingLine } from '../ledger/records.js';
 import { compareSample, mappingOf, reusedBelowSample } from './row-sample.js';
 import { stamped } from './stamped.js';
@@ -7,8 +6,13 @@ import { stamped } from './stamped.js';
 /*
  * A starting line lists ids, so it holds only for the tables in which it was drawn. If the outbox is dropped and
  * created again before the first start, its new row 1 is not the row 1 that the line lists. This file finds such
- * changes, and `decide` in `delivery` judges them.
+ * changes, and `checkLine` judges them.
  */
+
+/** What has happened to the outbox since a set-up. */
+export type TableChange =
+  | { readonly kind: 'replaced' | 'other ids'; readonly table: string }
+  | { readonly kind: 'reused id'; readonly id: string };
 
 /** Ids for each query of dates. */
 const PAGE = 1_000;

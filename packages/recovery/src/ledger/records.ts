@@ -1,4 +1,5 @@
 import type { HistoryEntry, SourceIdentity } from '@strandline/core';
+import { LINE_NOTE, SET_UP_NOTE } from '@strandline/delivery';
 import { z } from 'zod';
 import { COUNT, json, kind, orNull, TEXT, TIME, type Frozen, type NoteOf } from './kind.js';
 
@@ -54,6 +55,7 @@ export interface Doubt {
     | 'unrecorded'
     | 'lost-commits'
     | 'hidden-tables'
+    | 'other-environment'
     | 'missing-ids';
   readonly problem: string;
 }
@@ -256,7 +258,7 @@ const setUp = line.extend({
  * The findings of a set-up for a pipeline that has not run yet. The first session removes it. `setup` and `init`,
  * 0.6.0.
  */
-export const SET_UP = kind('set up', { note: json(setUp) });
+export const SET_UP = kind(SET_UP_NOTE, { note: json(setUp) });
 
 /** The checksums of a row's content and key, and its date. `checksum` is null if the row was already gone. */
 const sampledRow = z.object({
@@ -279,7 +281,7 @@ const lineAfterRows = line.extend({
   ),
 });
 /** The starting line in an outbox that had rows. The first session removes it. `setup`, 0.7.0. */
-export const LINE = kind('starting line', { note: json(lineAfterRows) });
+export const LINE = kind(LINE_NOTE, { note: json(lineAfterRows) });
 export type StartingLine = NoteOf<typeof LINE>;
 /** By `BASELINE`, an empty note that precedes the pages of a line, so that they can be found after a crash. `setup`, 0.7.0. */
 export const LINE_DRAFT = kind('line draft:', { note: TEXT });

@@ -1,6 +1,14 @@
-import { advise, movedTo, type HeldBack, type OutboxPruner, type Position } from '@strandline/core';
-import { isSameLog, judge, RETIRE } from '@strandline/delivery';
-import { withRemedy } from './held-back.js';
+import {
+  advise,
+  movedTo,
+  strandline,
+  type HeldBack,
+  type OutboxPruner,
+  type Position,
+  type RemedyLike,
+} from '@strandline/core';
+import { isSameLog } from '@strandline/delivery';
+import { RETIRE, withRemedy } from './held-back.js';
 import type { KnownPipeline, PipelineRegistry } from './registry.js';
 
 type Outbox = Pick<OutboxPruner, 'relationOf' | 'outbox' | 'heldBack'>;
@@ -21,14 +29,9 @@ export async function blockers(
   const unproven: HeldBack[] = [];
   for (const name of new Set([...names, ...awaited, ...byName.keys()])) {
     const known = byName.get(name);
-    const objections = await judge('prune', {
-      reader: () =>
-        known ? { relation: pruner.relationOf(known.identity), hasOffset: known.offset !== null } : null,
-      isAwaited: () => awaited.includes(name),
-      pruning: () => ({ outbox: pruner.outbox, isNamed: names.includes(name) }),
-    });
+    const [why, remedy] = whyUnproven(pruner, known, names.includes(name), awaited.includes(name)) ?? [];
     const held = { who: `pipeline ${name}`, at: known?.offset?.watermark ?? null };
-    for (const one of objections) unproven.push(withRemedy({ ...held, why: one.problem }, one, name));
+    if (why !== undefined) unproven.push(withRemedy({ ...held, why }, remedy ?? '', name));
   }
   const registered = found.flatMap(({ pipeline, offset }) => (offset === null ? [] : [{ pipeline, offset }]));
   const behind = (await pruner.heldBack(end, registered, names)).map((held) => {
@@ -38,6 +41,28 @@ export async function blockers(
     return withRemedy(held, owner.atCheckpoint ? remedy : '', owner.pipeline);
   });
   return [...unproven, ...behind];
+}
+
+/** Null unless the pipeline may need the rows, and has no position in this outbox's log. */
+function whyUnproven(
+  pruner: Outbox,
+  known: KnownPipeline | undefined,
+  isNamed: boolean,
+  isAwaited: boolean,
+): readonly [string, RemedyLike] | null {
+  const isOfOther = known !== undefined && pruner.relationOf(known.identity) === 'other';
+  // A first start reads the rows since the set-up from the table.
+  if (isAwaited && (!known?.offset || isOfOther))
+    return ['it is set up, and its first start needs the rows since then', advise`Start it. ${RETIRE}`];
+  if (known === undefined)
+    return ['it has no offset in this store: it never ran, was reset, or lost its offset', ''];
+  const moved = advise`If the outbox has moved, run ${strandline('verify', '--repair')}. ${RETIRE}`;
+  if (isOfOther) return isNamed ? [`its offset does not belong to ${pruner.outbox}`, moved] : null;
+  if (known.offset !== null) return null;
+  return [
+    'it has no offset in this store, and no checkpoint in the SQL store',
+    advise`Start it with this release. ${RETIRE}`,
+  ];
 }
 
 /**

@@ -57,14 +57,6 @@ export async function baselineLists(lists: IdListStore, pipeline: string): Promi
   return (await Ledger.read(lists, pipeline)).each(BASELINE).map(([list, note]) => ({ ...note, list }));
 }
 
-/** Whether no row of the outbox precedes the pipeline's history. */
-export async function beganEmpty(lists: IdListStore, pipeline: string): Promise<boolean> {
-  return (await baselineLists(lists, pipeline)).some(
-    ({ scope, takenAt, sample = {} }) =>
-      scope === 'all' && takenAt !== null && Object.keys(sample).length === 0,
-  );
-}
-
 /** The ids of one list, in pages. */
 export function idsOf(lists: IdListStore, pipeline: string, list: string): AsyncGenerator<readonly string[]> {
   return listOf(lists, pipeline, list).pages();
@@ -96,7 +88,7 @@ export async function recordBaseline(
   const note = { scope: 'all', takenAt: new Date().toISOString() } as const;
   if (existing === undefined) return listOf(lists, pipeline).writeNote(note);
   // The sampled rows are read again, because the mapping may have changed since the set-up. A deleted row stays in the
-  // sample, to show `beganEmpty` that the outbox had rows.
+  // sample, because a new row that takes its id must still be noticed.
   const first = existing.sample.slice(0, SAMPLE).map(({ id }) => id);
   const now = await fingerprints(outbox, first);
   const sample = { ...Object.fromEntries(first.map((id) => [id, UNDELIVERABLE_CHECKSUM])), ...now.sample };

@@ -343,9 +343,7 @@ async function findShifted(
   // A settled range also covers positions without events. If 40 to 60 is settled, and an undelivered event has shifted
   // from 65 to 55, a start would skip it. Ranges beyond the checkpoint do not count: the history may lack their events,
   // and a start on a new server drops them.
-  const ranges = [offset, offset.former?.carried ?? offset.saved ?? offset].map(
-    (one) => new AlreadySettled(inLog(one), compare),
-  );
+  const ranges = [offset, offset.saved ?? offset].map((one) => new AlreadySettled(inLog(one), compare));
   const isRecorded = ({ id, key, transaction }: OutboxEvent): boolean => {
     const known = recorded.get(id);
     const isRemapped = transaction.commitTime < timeline.notes.keysChangedAt;

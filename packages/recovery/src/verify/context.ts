@@ -121,14 +121,14 @@ export async function withRepairLock<T>(
  * has it.
  */
 export type CheckedOffset = Offset &
-  Pick<SavedProgress, 'saved' | 'behind' | 'former'> & { readonly progress: Progress };
+  Pick<SavedProgress, 'saved' | 'behind'> & { readonly progress: Progress };
 
 /**
  * Loads the offset at which a start would resume. Throws `VERIFY_UNAVAILABLE` if there is none, or if the history may
  * lack events that the offset has passed.
  */
 export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Promise<CheckedOffset> {
-  const { saved, owner, offset, behind, former } = await requireProgress(config);
+  const { saved, owner, offset, behind } = await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',

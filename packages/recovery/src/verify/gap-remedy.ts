@@ -9,7 +9,7 @@ import {
   movedOrCopied,
   question,
   REPAIR_STEPS,
-  strandline,
+  resetting,
   StrandlineError,
   type GapKind,
   type GapWays,
@@ -17,19 +17,15 @@ import {
   type Remedy,
 } from '@strandline/core';
 import {
-  configFacts,
   decodeProgress,
   loadProgress,
   recordsOf,
-  separatingCopy,
   type PipelineConfig,
   type SavedProgress,
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
 import { setRemedy } from '../support/add-to-problem.js';
 import { loadBaseline, loadOffset, PLACE_AND_REPAIR } from './context.js';
-
-const UNDO_PLACING = advise`Run ${strandline('offsets', 'reset')}, because the pipeline has never run in this database. Then start it, which checks whether the database has moved.`;
 
 /**
  * Replaces the remedy in the error of a gap with the one that works for this pipeline. The source cannot choose it,
@@ -56,16 +52,12 @@ async function chooseAmong(
 ): Promise<void> {
   const isStoreBehind = error.code === 'PIPELINE_STORE_BEHIND';
   const { offset, behind } = progress;
-  if (await isPlacedAfterMove(config, progress)) {
-    setRemedy(error, UNDO_PLACING);
-    return;
-  }
   const repair = await repairSteps(config, progress);
   const hasTable = databaseOf(config.source)?.settings().tables.length !== 0;
   const reread = (offset === null && behind === null ? ways.firstRead : undefined) ?? ways.reread;
   const steps = repair ?? (hasTable ? reread : (ways.withoutTable ?? reread));
   // The offset is of another database, so this one may be a copy, in which a repair would deliver production's events.
-  if (isForeign(progress, error) && config.environment !== undefined) {
+  if (isForeign(error) && config.environment !== undefined) {
     // A replica that logs nothing of its primary looks like another database too, and no answer would correct that.
     const cause = error.code.endsWith('_NOT_LOGGED') ? ways.around?.(advise`answer this.`) : undefined;
     const asked = movedOrCopied(config.name, steps, undefined, ways.orElse);
@@ -79,8 +71,8 @@ async function chooseAmong(
   }
 }
 
-function isForeign({ former }: SavedProgress, { code }: StrandlineError): boolean {
-  return former?.isUnconfirmed === true || code.endsWith('_OFFSET_FOREIGN');
+function isForeign({ code }: StrandlineError): boolean {
+  return code.endsWith('_OFFSET_FOREIGN');
 }
 
 /**
@@ -90,14 +82,14 @@ function isForeign({ former }: SavedProgress, { code }: StrandlineError): boolea
  */
 function askWhichServer(config: PipelineConfig, error: StrandlineError, progress: SavedProgress): void {
   const address = otherAddress(config, progress.saved);
-  if (address === null || isForeign(progress, error)) return;
+  if (address === null || isForeign(error)) return;
   setRemedy(
     error,
     question(
       `The offset was last saved from ${address}. Which server is this?`,
       ['this is the former primary, or a replica that lags', "give the process the present primary's URL."],
       ['this server has replaced that one, as in a failover', asAnswer(error)],
-      [COPY, separatingCopy(configFacts(config))],
+      [COPY, config.environment?.separating ?? resetting(config.name)],
     ),
   );
 }
@@ -109,19 +101,6 @@ export function otherAddress(
 ): string | null {
   const [own, { ownerAddress }] = [databaseOf(source)?.address, recordsOf(saved?.identity ?? {})];
   return own === undefined || ownerAddress === undefined || ownerAddress === own ? null : ownerAddress;
-}
-
-/**
- * Whether the database seems to have moved without its SQL store, after which an operator has run `offsets set`. That
- * offset hides the move, because the checks of a first start do not run for a pipeline that has one.
- */
-async function isPlacedAfterMove(
-  { environment }: PipelineConfig,
-  { offset, owner }: SavedProgress,
-): Promise<boolean> {
-  if (environment === undefined || owner !== null || offset === null || decodeProgress(offset).isCommitted)
-    return false;
-  return (await environment.formerOffsets()).length > 0;
 }
 
 /** Null if the history cannot tell which rows are missing. */

@@ -179,7 +179,7 @@ class Planner {
     const { pending, delivered: reused } = await expected.join(context.signal);
     if (reused > 0) throw idsReused();
     const isNewServer = resume.completed.length > 0 && (await context.recovery.isUnproven(inLog(before)));
-    const checked = isNewServer ? inLog(before.former?.carried ?? before.saved ?? before) : null;
+    const checked = isNewServer ? inLog(before.saved ?? before) : null;
     const ofLog =
       rows === 0 && !isNewServer ? resume.completed : await recordedRanges(context, resume, checked);
     const offset = { ...resume, watermark: repairPosition(at), completed: [...parked.settled(at), ...ofLog] };

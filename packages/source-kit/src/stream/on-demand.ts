@@ -1,8 +1,6 @@
 import { defaultsOf, type Source, type SourceDefaults } from '@strandline/core';
 
-type LoadedSource = Required<
-  Omit<Source, 'keyMapping' | 'urlDatabase' | 'needsFinalRelease' | 'refusedLogin' | 'sibling'>
-> &
+type LoadedSource = Required<Omit<Source, 'keyMapping' | 'needsFinalRelease' | 'refusedLogin' | 'sibling'>> &
   Source;
 
 /**

@@ -35,7 +35,7 @@ export async function throwawaySource(
 ): Promise<ThrowawaySource> {
   const real = url === undefined ? (options.source as Source) : configured.at(url);
   const database = databaseOf(real) ?? configured;
-  const foreign = real.urlDatabase?.foreignTable ?? null;
+  const foreign = database.settings().foreignTable ?? null;
   if (foreign !== null)
     throw inUse(
       `The config reads ${foreign}, whichever database its URL names.`,

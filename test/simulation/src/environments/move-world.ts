@@ -134,8 +134,8 @@ export class MoveWorld {
 
   async #confirm({ kind, crashes }: Move): Promise<void> {
     const writes = this.#writes;
-    const { former } = await this.#command((pipeline) => pipeline.offset.show());
-    if (!former?.offset) throw new Error('the former offset is unknown');
+    const { offset } = await this.#command((pipeline) => pipeline.offset.show());
+    if (offset === null) throw new Error('the former offset is unknown');
     if (this.#writes > writes) throw new Error('a write precedes the confirmation');
     const repair = (pipeline: Pipeline): Promise<unknown> => pipeline.repair({ review: () => undefined });
     const run = (pipeline: Pipeline): Promise<unknown> => Promise.all([pipeline.finished, pipeline.start()]);

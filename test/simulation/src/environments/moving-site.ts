@@ -73,6 +73,8 @@ export class MovingSite extends World {
       name: 'shop',
       server,
       place: '',
+      runningServer: '',
+      seed: { identity: this.database.identity, watermark: '' },
       relate: ({ identity }) => Promise.resolve(placeOf(identity) === server ? 'same' : 'former'),
     };
   }

@@ -88,6 +88,8 @@ export class Site extends World {
           name: this.#name,
           server: database.identity['server'] ?? String(database.system),
           place: '',
+          runningServer: '',
+          seed: { identity: database.identity, watermark: '' },
           relate: ({ identity }) =>
             Promise.resolve(identity['system'] === String(database.system) ? 'same' : other),
         })),

@@ -156,7 +156,7 @@ export class EnvironmentWorld {
   async #setUp(site: Site): Promise<void> {
     this.#isSetUp = true;
     await site.runIn(this.#client(site), PATIENCE, async (pipeline) =>
-      internalsOf(pipeline)?.keepPlainName(false),
+      internalsOf(pipeline)?.confirmSetup?.(),
     );
   }
 

@@ -10,33 +10,27 @@ export async function show(
   options: PipelineFlags,
 ): Promise<void> {
   const view = await client.show();
-  const { offset, former, replaced, log, trouble } = view;
+  const { offset, replaced, log, trouble } = view;
   makePasteable(trouble, pipeline);
   const fault = trouble && { code: trouble.code, message: trouble.message, ...remedyOf(trouble) };
   await written(
     streams.stdout,
     options.json === true
-      ? json({ pipeline, offset, former, replaced, log, trouble: fault })
+      ? json({ pipeline, offset, replaced, log, trouble: fault })
       : describe(pipeline, view),
   );
 }
 
-function describe(pipeline: string, { offset, former, replaced, log, trouble }: OffsetView): string {
-  const none = former === undefined ? 'none (never started, or reset)' : 'none for this database';
+function describe(pipeline: string, { offset, replaced, log, trouble }: OffsetView): string {
   const { bytesBehind: behind = null, reachable = null } = log ?? {};
   const fields: readonly (readonly [string, string | null | undefined])[] = [
     ['pipeline', pipeline],
-    ['watermark', offset?.watermark ?? none],
+    ['watermark', offset?.watermark ?? 'none (never started, or reset)'],
     ['settled above', offset && amount(offset.completed.length, 'range')],
     ['epoch', offset && String(offset.epoch)],
     ['saved at', offset?.savedAt],
     // That field is a list of ranges of any length.
     ...Object.entries(offset?.identity ?? {}).filter(([name]) => name !== 'ahead'),
-    [
-      'former offset',
-      former && `${former.name}, of a database that this one has replaced or was copied from`,
-    ],
-    ['former watermark', former?.offset?.watermark],
     ['log ends at', log?.head],
     ['log begins after', log === null ? null : (log.earliest ?? 'no log is available')],
     ['behind', behind === null ? null : bytesText(behind)],

@@ -32,8 +32,10 @@ export function addStatus(program: Command, runner: CommandRunner): void {
     .option('-w, --watch', 'refresh every second until Ctrl-C')
     .addHelpText('after', HELP)
     .action((options: StatusOptions) =>
-      runner.run(options, { allPipelines: true, keepLogLevel: true }, (context, pipelines) =>
-        status(pipelines, options, context),
+      runner.run(
+        options,
+        { allPipelines: true, keepLogLevel: true, checksEnvironment: true },
+        (context, pipelines) => status(pipelines, options, context),
       ),
     );
 }

@@ -130,10 +130,8 @@ function instanceText({ host, pid, startedAt }: Instance): string {
   return `${host} (pid ${String(pid)}) since ${startedAt}`;
 }
 
-function savedOf({ offset, former, unasked }: StatusReport): string {
-  if (former !== undefined)
-    return `for another database, as ${former.name}${offset === null ? '' : `: ${savedText(offset)}`}`;
-  if (offset !== null) return savedText(offset);
+function savedOf({ offset, isElsewhere, unasked }: StatusReport): string {
+  if (offset !== null) return `${isElsewhere ? 'for another database: ' : ''}${savedText(offset)}`;
   return unasked.some(({ place }) => place === 'offsets') ? UNKNOWN : 'nothing yet';
 }
 

@@ -1,6 +1,7 @@
 import type { MissingRow, Pipeline, RepairReport, VerifyReport } from '@strandline/pipeline';
 import { confirm, mustBeConfirmable } from '../../command-kit/confirm.js';
 import { CliError } from '../../errors.js';
+import { describeError, isStrandlineError } from '../../output/print-error.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import type { PipelineFlags } from '../../command-kit/options.js';
 import { written, type Streams } from '../../output/streams.js';
@@ -39,6 +40,18 @@ export async function verify(
     return isRefused ? exitCodes.unknown : EXIT_CODES[report.verdict];
   } catch (error) {
     await output.abandon();
+    // A pipeline without a history has no comparison, and a start then checks its log.
+    if (
+      options.failover === true &&
+      isStrandlineError(error) &&
+      error.code === 'VERIFY_UNAVAILABLE' &&
+      error.causeCode === undefined
+    ) {
+      streams.stderr.write(
+        `The failover is declared, and the pipeline can start. ${describeError(error, { verbose: false })}`,
+      );
+      return exitCodes.unknown;
+    }
     throw error === signal.reason
       ? new CliError('CLI_CANCELLED', 'Interrupted.', 'Run the same command again.')
       : error;

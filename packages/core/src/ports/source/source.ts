@@ -13,7 +13,6 @@ import type { ResourcesRequest, SourceResources } from './resources.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from '../offsets/source-identity.js';
 import type { ReadOptions } from '../../events/undeliverable.js';
-import type { UrlDatabase } from './url-database.js';
 import type { StrandlineError } from '../../errors/errors.js';
 import type { Remedy } from '../../remedy/remedy.js';
 
@@ -135,8 +134,6 @@ export interface Source {
   readonly name: string;
   /** Absent if the source's keys do not depend on its options. */
   readonly keyMapping?: KeyMapping;
-  /** Absent if a connection can read only the database that it names. */
-  readonly urlDatabase?: UrlDatabase;
   /**
    * Whether the last process to stop should release the log up to its very end, past the pipeline's own writes. It opens
    * the source once more for that, without a new epoch. Ask after `open` was called.

@@ -17,7 +17,7 @@ export const WITHOUT_STORE: unique symbol = Symbol.for('strandline.withoutStore'
 export const SOURCE_DEFAULTS: unique symbol = Symbol.for('strandline.sourceDefaults');
 /** Likewise, an operation adds a signal that aborts when it ends. Its requests then share their sessions with one server. */
 export const SOURCE_OPERATION: unique symbol = Symbol.for('strandline.sourceOperation');
-/** The `server` that a source offers with its claim has this member: `SourceDatabase.runningServer`, on the connection that is open. */
+/** The `server` that a source offers with its claim has this member: `IdentifiedDatabase.runningServer`, on the connection that is open. */
 export const SOURCE_SERVER: unique symbol = Symbol.for('strandline.sourceServer');
 
 /** Each call first checks where the store's address leads, which takes a login. An operation may have done that already. */
@@ -36,8 +36,6 @@ export interface SourceDefaults {
   readonly isStoreImplied: boolean;
   /** The identity that the pipeline last saved, which may be that of the database from which this one was copied. */
   savedIdentity(pipeline: string): Promise<SourceIdentity | null>;
-  /** The pipeline's offset under its plain name, if it is another database's. */
-  sharedOffset(): Promise<OffsetSeed | null>;
 }
 
 export interface SourceDatabase {
@@ -51,9 +49,7 @@ export interface SourceDatabase {
   /** Needs only a login. */
   identify(request: Omit<LogReaderRequest, 'from'>): Promise<IdentifiedDatabase>;
   /** The connection's hosts with their ports, sorted and joined by commas. It has no credentials. */
-  readonly address?: string;
-  /** A text that is equal for two connections exactly if they reach one running server. A restart changes it. Needs only a login. */
-  runningServer?(request: Omit<LogReaderRequest, 'from'>): Promise<string>;
+  readonly address: string;
   /** A source of the same tables on another connection. */
   at(url: string): Source;
   /** A source of the same tables that starts from now, and shares no slot or server id with this one. */
@@ -69,6 +65,8 @@ export interface SourceSettings {
   /** The names and patterns of `outbox` and `outboxes`, in that order. */
   readonly tables: readonly string[];
   readonly hasSeveral: boolean;
+  /** On MySQL and MariaDB, the outbox if it lies in another database than the URL's. */
+  readonly foreignTable?: string | undefined;
   /** The mapped columns, beginning with the first table's id. */
   readonly columns: readonly string[];
   /** The first start that the options ask for; null if they leave it open. */
@@ -91,6 +89,10 @@ export interface IdentifiedDatabase {
   readonly name: string;
   /** Tells apart the databases of one name on different servers. On MySQL and MariaDB, a failover changes it. */
   readonly server: string;
+  /** Equal for two connections exactly if they reach one running server. A restart changes it, and so does a disk copy. */
+  readonly runningServer: string;
+  /** Names this database and its cluster to `relate`, for the record of a pipeline that has no position yet. */
+  readonly seed: OffsetSeed;
   /** Equal for two connections exactly if they reach the same database on the same running server. */
   readonly place: string;
   /** The user that has logged in, as the server names it. */
@@ -103,23 +105,8 @@ export interface IdentifiedDatabase {
    * - `other`: that of any other database.
    */
   relate(saved: OffsetSeed): Promise<'same' | 'former' | 'other'>;
-  /** Servers from one machine image all call a position `same`. This says what else the server knows of it. */
-  traceOf?(saved: OffsetSeed): Promise<ServerTrace>;
   /** Whether the database has what a pipeline without a SQL store left there: the slot of its plain name, or its start record. */
   showsStart?(pipeline: string): Promise<boolean>;
-}
-
-export interface ServerTrace {
-  /** Whether the position was read from this server since its last start, or from another one that ran at the same time. */
-  readonly server: 'this' | 'other' | 'unknown';
-  /** The start of the server that it was read from, if the identity has it. */
-  readonly serverStart?: string | undefined;
-  /**
-   * - `slot at position`: the database has the position's slot, which is confirmed up to exactly there.
-   * - `slot`: it has a slot of that name.
-   * - `binlog`: the binlog does not end before the position.
-   */
-  readonly log: 'slot at position' | 'slot' | 'binlog' | 'none';
 }
 
 /** What the built-in SQL store's lists offer beyond the port. */

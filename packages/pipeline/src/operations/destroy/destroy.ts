@@ -50,7 +50,7 @@ export async function destroy(
     else if (confirmed.has(item.name)) items.push({ ...item, outcome: await remove(resource, items, again) });
     else items.push({ ...item, outcome: 'kept', reason: 'it was not in the confirmed list' });
   }
-  config.environment?.forgetName();
+  config.environment?.forget();
   return items;
 }
 

@@ -1,18 +1,10 @@
 import {
-  pasteable,
   readPart,
   type PipelineResource,
   type RegisteredPipeline,
   type SourceResources,
 } from '@strandline/core';
-import {
-  checkpointsOf,
-  configFacts,
-  isOfReplay,
-  judge,
-  type OperationsContext,
-  type PipelineConfig,
-} from '@strandline/delivery';
+import { checkpointsOf, isOfReplay, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
@@ -30,6 +22,7 @@ export interface Reset {
   readonly together: readonly string[];
 }
 
+const IN_USE_ELSEWHERE = 'it was saved for another database or server, which may still use it';
 const NEVER_RAN = 'the pipeline has not run in this database, so another environment may have recorded them';
 
 /**
@@ -51,11 +44,11 @@ export async function planRemoval(
 ): Promise<PipelineResource[]> {
   const { name, signal, log } = context;
   const { offsetStore: offsets, partitioned, source, environment } = config;
-  // A SQL store that is derived from the source's URL belongs to this environment, even if its contents were copied
-  // from another one. A reset then need not check the identities in the saved offsets.
-  const isCertain = reset !== undefined && environment?.hasOwnStore === true;
-  if (environment?.hasOwnStore === false) await context.identity.check();
-  else await context.identity.checkEnvironment(isCertain ? 'take over' : 'start');
+  const standing = await environment?.look();
+  if (standing?.isStoreShared === true && standing.doubt !== null) throw standing.doubt.error;
+  // A copy has the original's record, and so finds the original's offsets. They stay, and say nothing about this server's slots.
+  const kept = standing?.isElsewhere === true ? IN_USE_ELSEWHERE : undefined;
+  const isCertain = kept !== undefined || (reset !== undefined && standing !== undefined);
   await mustNotRun(context);
   const registered = await offsets.list();
   const own = registered.filter((one) => nameOf(one) === name);
@@ -103,26 +96,17 @@ export async function planRemoval(
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
   // An offset's full name includes a scope that is kept in the SQL store. That store's rows are
   // removed before the offsets, so the full names are resolved now.
-  const pinned = (some: readonly string[]): Promise<string[]> =>
-    Promise.all(some.map(async (one) => (await environment?.pinnedName(one)) ?? one));
-  const kept = await whyKept(config);
+  const scope = await environment?.scope();
+  const pinned = (some: readonly string[]): string[] =>
+    some.map((one) => (scope === undefined || one.includes('/') ? one : `${one}/${scope}`));
   for (const { name: replay, stored, shared } of replays) {
-    const resource = await offsetResource(offsets, `replay ${replay}`, await pinned(stored));
+    const resource = await offsetResource(offsets, `replay ${replay}`, pinned(stored));
     if (resource !== null) resources.push({ ...resource, shared: shared ?? kept });
   }
-  const state = await offsetResource(offsets, `pipeline ${name}`, await pinned(names));
+  const state = await offsetResource(offsets, `pipeline ${name}`, pinned(names));
   if (state !== null) resources.push({ ...state, shared: kept });
   // Several handlers can have one inbox.
   return [...new Map(resources.map((resource) => [resource.name, resource])).values()];
-}
-
-/** The reason why the pipeline's offsets must be kept, with its remedy. Undefined if they may be erased. */
-async function whyKept(config: PipelineConfig): Promise<string | undefined> {
-  const [refusal] = await judge('erase', {
-    config: () => configFacts(config),
-    savedElsewhere: () => config.environment?.savedElsewhere() ?? null,
-  });
-  return refusal && `${refusal.problem} ${pasteable(refusal, config.name).remedy}`;
 }
 
 interface SavedReplay {

@@ -7,20 +7,19 @@ import {
   type RegisteredPipeline,
 } from '@strandline/core';
 import {
-  enforce,
+  databaseIn,
+  isBeingSaved,
   isOfReplay,
   joinName,
-  judge,
   PipelineError,
   recordsOf,
-  removalReaders,
   splitName,
   type OperationsContext,
 } from '@strandline/delivery';
 import { offsetResource } from '../destroy/stored-state.js';
 import { mustNotBeReported } from '../offsets.js';
 
-type Context = Pick<OperationsContext, 'signal' | 'log'>;
+type Context = Pick<OperationsContext, 'signal'>;
 
 /** One offset of a store. `offsets list --json` prints these objects. */
 export interface StoredOffset {
@@ -64,7 +63,7 @@ export class StoredOffsets {
    * @param review throws to cancel
    */
   async remove(name: string, review: (removal: Removal) => unknown): Promise<Removal> {
-    const [store, { signal, log }] = [this.#store, this.#context];
+    const [store, { signal }] = [this.#store, this.#context];
     const listed = await store.list();
     const own = listed.find(({ pipeline }) => pipeline === name);
     const { bare, scope } = splitName(name);
@@ -93,11 +92,14 @@ export class StoredOffsets {
     const mustBeUnused = async (waitUnless?: AbortSignal): Promise<void> => {
       // An idle owner in a test saves nothing, but it reports itself in the offset store.
       for (const one of names) await mustNotBeReported(store, one);
-      enforce(
-        await judge('remove', removalReaders(store, watched, waitUnless)),
-        log,
-        ' Nothing was removed.',
-      );
+      const isSaved = await Promise.all(watched.map((one) => isInUse(store, one, waitUnless)));
+      const used = watched[isSaved.indexOf(true)];
+      if (used !== undefined)
+        throw new PipelineError(
+          'PIPELINE_RUNNING',
+          `The offset ${used.pipeline} is still being saved. Nothing was removed.`,
+          advise`Check the name with ${strandline('offsets', 'list')}. If it is the right one, stop all processes of that environment first.`,
+        );
     };
     await mustBeUnused(signal);
     await review(removal);
@@ -106,6 +108,20 @@ export class StoredOffsets {
     await resource.remove();
     return removal;
   }
+}
+
+/** @param waitUnless if given, it waits for the next save of an idle owner */
+async function isInUse(
+  store: OffsetStore,
+  { pipeline, offset }: RegisteredPipeline,
+  waitUnless?: AbortSignal,
+): Promise<boolean> {
+  if (waitUnless !== undefined) return isBeingSaved(() => store.load(pipeline), offset, waitUnless);
+  const latest = await store.load(pipeline);
+  return (
+    latest !== null &&
+    (['epoch', 'revision', 'savedAt'] as const).some((part) => latest[part] !== offset[part])
+  );
 }
 
 /** A replay's offset names its log but not its pipeline. While another pipeline of the scope reads that log, only the default name counts. */
@@ -126,11 +142,11 @@ function replaysOf(own: RegisteredPipeline, listed: readonly RegisteredPipeline[
 
 function viewOf({ pipeline: name, offset }: RegisteredPipeline): StoredOffset {
   const { identity, watermark, savedAt } = offset;
-  const { kind, database, table, system, server, cluster } = parseIdentity(identity);
+  const { system, server, cluster } = parseIdentity(identity);
   return {
     name,
     isReplay: isOfReplay(offset.identity),
-    database: (kind === 'mysql' ? table?.split('.')[0] : database) ?? null,
+    database: databaseIn(identity) ?? null,
     server: system ?? server ?? cluster ?? null,
     address: recordsOf(identity).ownerAddress ?? null,
     watermark,

@@ -5,24 +5,22 @@ import { pause } from '@strandline/core/timing';
 const OWNER_SAVES_WITHIN = 8_000;
 const POLL = 250;
 /** An offset that was saved longer ago than this has no such owner, unless a clock is far off. */
-export const RECENT = 300_000;
+const RECENT = 300_000;
 
-/**
- * Waits for an owner to save the offset, and returns what it has saved. Null if none does. The processes of another environment report
- * to another SQL store, so only their offset shows that they run. No clocks are compared.
- */
-export async function nextSave(
+/** For a command that destroys an offset, and has no record to tell it whose that is. Another environment reports to another SQL store. */
+export async function isBeingSaved(
   load: () => Promise<Offset | null>,
   saved: Offset,
   signal: AbortSignal,
-): Promise<Offset | null> {
+): Promise<boolean> {
+  if (Date.now() - Date.parse(saved.savedAt) > RECENT) return false;
   for (let waited = 0; waited < OWNER_SAVES_WITHIN; waited += POLL) {
     await pause(POLL, signal);
     signal.throwIfAborted();
     const latest = await load();
     // An operator's change has revision 0.
     const isSaved = latest !== null && latest.revision > 0;
-    if (isSaved && (latest.revision !== saved.revision || latest.savedAt !== saved.savedAt)) return latest;
+    if (isSaved && (latest.revision !== saved.revision || latest.savedAt !== saved.savedAt)) return true;
   }
-  return null;
+  return false;
 }

@@ -1,0 +1,263 @@
+import { StrandlineError, type OffsetSeed, type OperationCheckpoints } from '@strandline/core';
+import { relationTo } from '../checkpoint/log-relation.js';
+import { progressOf } from '../checkpoint/progress.js';
+import { isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
+import { definedPipelines } from './defined.js';
+import { databaseIn, fitOf, isFenced, isReached, placeOf, type Fit, type Here, type Place } from './place.js';
+import * as ask from './questions.js';
+import { recordBeforeStart, type EnvironmentRecord, type Stored } from './record.js';
+import { joinName, PLAIN } from './scope.js';
+import {
+  findOffsets,
+  hasRows,
+  identify,
+  lastOffset,
+  readsSameOutbox,
+  unlessTransient,
+  type FoundOffset,
+  type Surroundings,
+} from './surroundings.js';
+
+/*
+ * The table in docs/guides/environments.md, row by row. The SQL store records which environment this is, and where. In the same place
+ * a pipeline continues, and anywhere else it asks. Nothing in this file writes.
+ */
+
+export interface Decision {
+  readonly here: Here;
+  readonly stored: Stored;
+  /** The record as it is stored, or as it follows from what an earlier release has stored. */
+  readonly record: EnvironmentRecord;
+  /** That of the offset's name. Null for a new pipeline. */
+  readonly scope: string | null;
+  readonly doubt: ask.Doubt | null;
+  /** The record or the offset is another place's, as in a copy. */
+  readonly isElsewhere: boolean;
+  /** Without a record: the offset that a declared failover would continue. */
+  readonly candidate?: FoundOffset;
+}
+
+export async function decide(around: Surroundings): Promise<Decision> {
+  const { name, records } = around;
+  // The source comes first. If the URL is wrong, its error says more than the SQL store's would.
+  const here = await identify(around);
+  const read = (): Promise<Stored> => records.read(name, () => Promise.resolve(here));
+  const stored = await read();
+  if (stored.scope !== null) return withRecord(around, here, stored, stored.scope);
+  const decision = await withoutRecord(around, here, stored);
+  // The offset that was found may be that of a process which has just made the first start.
+  const since = decision.doubt === null ? stored : await read();
+  return since.scope === null ? decision : withRecord(around, here, since, since.scope);
+}
+
+/** The pipeline has run with this SQL store. */
+async function withRecord(
+  around: Surroundings,
+  here: Here,
+  stored: Stored,
+  scope: string,
+): Promise<Decision> {
+  const checkpoint = stored.owner?.checkpoint ?? null;
+  // Commands on the SQL store work while the offset store is down. A start looks at the offset again when it claims it.
+  const offset = await lastOffset(around.offsets, joinName(around.name, scope)).catch(unlessFailed);
+  const record = stored.record ?? derive(here, checkpoint, offset);
+  const found = { here, stored, record, scope };
+  const { ownerAddress = here.address, ownerServer } = recordsOf(offset?.identity ?? {});
+  // An owner of 0.7.0 keeps the running server only in the offset.
+  const place = ownerServer === here.runningServer ? { ...record, server: ownerServer } : record;
+  const fit = await fitWith(around, here, place, checkpoint);
+  if (fit !== 'fits')
+    return { ...found, isElsewhere: true, doubt: ask.movedOrCopied(around, here, record, fit) };
+  if (offset !== null && (await hasMovedAway(here, stored, offset)))
+    return { ...found, isElsewhere: true, doubt: ask.movedAway(around, offset.identity) };
+  const isPlain = stored.id === null && checkpoint !== null && !(SCOPE_FIELD in checkpoint.identity);
+  return {
+    ...found,
+    // After a failover behind a proxy, a former primary with an address of its own is not fenced.
+    isElsewhere: ownerAddress !== here.address && ownerServer !== here.runningServer,
+    doubt: isPlain && around.records.isBuiltIn ? ask.notSetUp(around) : null,
+  };
+}
+
+/** The place of an earlier release's pipeline. After a failover that 0.7.0 has declared, only the offset has the new address. */
+function derive(here: Here, checkpoint: OffsetSeed | null, offset: OffsetSeed | null): Place {
+  const place = placeOf(checkpoint ?? offset ?? here.seed);
+  const isDeclared =
+    offset !== null && place.addresses?.some((one) => isFenced(offset.identity, one, undefined));
+  return isDeclared === true ? { ...placeOf(offset ?? here.seed), seed: place.seed } : place;
+}
+
+/**
+ * A MySQL or MariaDB server belongs to the cluster if it shares the history of the log. The checkpoint shows more of that than the
+ * record. MariaDB gets another identity in a new container on the same volume, and only its binlog shows that it is the same.
+ */
+async function fitWith(
+  { source, request }: Surroundings,
+  here: Here,
+  place: Place,
+  checkpoint: OffsetSeed | null,
+): Promise<Fit> {
+  const fit = await fitOf(here, place);
+  if (fit !== 'other cluster' || checkpoint === null) return fit;
+  if (databaseIn(checkpoint.identity) !== databaseIn(here.seed.identity)) return fit;
+  const isOfCluster =
+    (await here.relate(placeOf(checkpoint).seed)) === 'same' ||
+    (await relationTo(source, request, checkpoint, here.seed.identity).catch(unlessTransient))?.kind ===
+      'same';
+  if (!isOfCluster) return fit;
+  return isReached(here, place) ? 'fits' : 'other server';
+}
+
+/** After a move behind the same address nothing can be fenced, but the offset is then another database's, and not the older one. */
+async function hasMovedAway(here: Here, { owner }: Stored, offset: OffsetSeed): Promise<boolean> {
+  if (isFenced(offset.identity, here.address, here.runningServer)) return true;
+  if (!owner?.checkpoint) return false;
+  const saved = { completed: [], epoch: owner.epoch, revision: 0, savedAt: '', ...offset };
+  return (
+    progressOf(saved, owner).behind !== 'offset store' &&
+    (await here.relate(placeOf(offset).seed)) !== 'same' &&
+    (await here.relate(placeOf(owner.checkpoint).seed)) === 'same'
+  );
+}
+
+/** The SQL store has at most what a set-up has left. A new pipeline skips the existing rows, so this looks for signs that it is not new. */
+async function withoutRecord(around: Surroundings, here: Here, stored: Stored): Promise<Decision> {
+  const { name, records } = around;
+  const record = recordBeforeStart(stored, here);
+  const isNew = { here, stored, record, scope: null, doubt: null, isElsewhere: false };
+  if (stored.record !== null && (await fitOf(here, stored.record)) !== 'fits')
+    return { ...isNew, record: stored.record, doubt: ask.setUpElsewhere(around, here, stored.record) };
+  if (await hasOtherStore(around)) return { ...isNew, doubt: ask.otherStore(around) };
+
+  const isDeclared = stored.setUp?.wasReset === true;
+  const all = isDeclared ? [] : await findOffsets(around, here);
+  const own = await withFits(here, all, ({ pipeline }) => pipeline === name);
+  const fitting = own.find(({ fit }) => fit === 'fits');
+  if (fitting !== undefined)
+    return {
+      ...isNew,
+      record: placeOf(fitting),
+      scope: fitting.scope,
+      doubt: await doubtOfOwnOffset(around, here, fitting),
+    };
+  const unexplained = own.filter(({ savedAt }) => savedAt < (record.checkedAt ?? Infinity));
+  const candidate = unexplained.find(
+    ({ fit, identity }) =>
+      fit === 'other server' ||
+      (fit === 'other cluster' && records.canStore && recordsOf(identity).ownerAddress === here.address) ||
+      (fit === 'other database' && databaseIn(identity) === databaseIn(here.seed.identity)),
+  );
+  if (candidate !== undefined)
+    return { ...isNew, candidate, doubt: ask.lostOrRecreated(around, here, candidate, candidate.fit) };
+  if (!records.canStore) return isNew;
+  if (
+    !isDeclared &&
+    stored.record === null &&
+    (await here.showsStart?.(name).catch(unlessTransient)) === true
+  )
+    return { ...isNew, scope: PLAIN, doubt: records.isBuiltIn ? ask.notSetUp(around) : null };
+
+  const namesake = unexplained.find(({ fit }) => fit === 'other cluster');
+  const isOfName = ({ pipeline, identity }: FoundOffset): boolean =>
+    pipeline !== name && databaseIn(identity) === databaseIn(here.seed.identity);
+  const others = await withFits(here, all, isOfName);
+  const mayHaveMoved =
+    (namesake !== undefined || others.some(({ fit }) => fit === 'other cluster')) &&
+    stored.setUp?.wasEmpty !== true &&
+    !(await hasKnownNeighbour(around, here)) &&
+    (await hasRows(around));
+  if (mayHaveMoved && namesake !== undefined)
+    return {
+      ...isNew,
+      ...(ask.hadNoStore(namesake) && { candidate: namesake }),
+      doubt: ask.newOrMoved(around, namesake),
+    };
+
+  const isConsumer = record.isConsumer === true || around.startsEarlier;
+  const storeless = others.filter((one) => one.fit === 'fits' && ask.hadNoStore(one));
+  const former = isConsumer ? undefined : await formerName(around, here, storeless);
+  if (former !== undefined) return { ...isNew, doubt: ask.consumerOrRenamed(around, former) };
+  return { ...isNew, record: { ...record, isConsumer: true, isAlone: mayHaveMoved } };
+}
+
+/** The offsets that are picked, and how each fits this place. */
+export async function withFits(
+  here: Here,
+  offsets: readonly FoundOffset[],
+  pick: (one: FoundOffset) => boolean,
+): Promise<(FoundOffset & { readonly fit: Fit })[]> {
+  const found = [];
+  for (const one of offsets.filter(pick)) found.push({ ...one, fit: await fitOf(here, placeOf(one)) });
+  return found;
+}
+
+/** An offset of this place names a checkpoint, unless an operator has set it or its pipeline had no SQL store. */
+async function doubtOfOwnOffset(
+  around: Surroundings,
+  here: Here,
+  own: FoundOffset,
+): Promise<ask.Doubt | null> {
+  if (recordsOf(own.identity).checkpoint === undefined)
+    return own.scope === PLAIN && around.records.isBuiltIn ? ask.notSetUp(around) : null;
+  // Lost grants must not lead to a remedy that gives up the store.
+  const checkpoints: OperationCheckpoints | undefined = around.deadLetters.checkpoints;
+  await checkpoints?.refuseHidden?.();
+  // A release before checkpoints removes the checkpoint when it claims the store.
+  return (await checkpoints?.load(around.name, 'any server')) ? null : ask.storeLost(around, here, own);
+}
+
+/** Whether the pipeline has a checkpoint among the application's tables, where `deadLetters` keeps it unless it is given a schema. */
+async function hasOtherStore({ name, database, isStoreImplied }: Surroundings): Promise<boolean> {
+  if (!isStoreImplied) return false;
+  const store = database.store('application');
+  try {
+    return ((await store.checkpoints?.load(name).catch(unlessTransient)) ?? null) !== null;
+  } finally {
+    await store.close();
+  }
+}
+
+/**
+ * Whether another pipeline's record shows which environment this is. That of a pipeline which `isAlone` does not: a team may move
+ * production without the SQL store, and add a pipeline in the same deploy. That one starts, and must not let the others skip their events.
+ */
+async function hasKnownNeighbour(around: Surroundings, here: Here): Promise<boolean> {
+  const owners = (await around.deadLetters.checkpoints?.list()) ?? [];
+  const names = [
+    ...owners.map(({ pipeline }) => pipeline),
+    ...[...definedPipelines()].map(({ name }) => name),
+  ];
+  for (const name of new Set(names)) {
+    if (name === around.name) continue;
+    const { record, owner, scope } = await around.records.read(name, () => Promise.resolve(here));
+    const checkpoint = owner?.checkpoint ?? null;
+    if (record?.isAlone === true || (scope === null && record?.checkedAt === undefined)) continue;
+    const place = record ?? (checkpoint && !isOfReplay(checkpoint.identity) ? placeOf(checkpoint) : null);
+    if (place !== null && (await fitOf(here, place)) === 'fits') return true;
+  }
+  return false;
+}
+
+/** A pipeline that has run on this outbox, and is not in this config. */
+async function formerName(
+  around: Surroundings,
+  here: Here,
+  storeless: readonly FoundOffset[],
+): Promise<string | undefined> {
+  const defined = new Set([...definedPipelines()].map(({ name }) => name)).add(around.name);
+  const inStore = ((await around.deadLetters.checkpoints?.list()) ?? []).flatMap(({ pipeline, checkpoint }) =>
+    checkpoint === null ? [] : [{ ...checkpoint, pipeline }],
+  );
+  for (const one of [...inStore, ...storeless]) {
+    if (defined.has(one.pipeline) || isOfReplay(one.identity) || !readsSameOutbox(around, one.identity))
+      continue;
+    // An own store has come along if the database was renamed too. Any other may serve several databases.
+    if (around.hasOwnStore || (await here.relate(placeOf(one).seed)) !== 'other') return one.pipeline;
+  }
+  return undefined;
+}
+
+function unlessFailed(error: unknown): null {
+  if (error instanceof StrandlineError) return null;
+  throw error;
+}

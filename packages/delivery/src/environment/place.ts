@@ -1,0 +1,82 @@
+import {
+  parseIdentity,
+  type IdentifiedDatabase,
+  type OffsetSeed,
+  type SourceIdentity,
+} from '@strandline/core';
+import { repairOf } from '../support/position.js';
+import { recordsOf } from '../support/progress.js';
+
+/** Where an environment is. */
+export interface Place {
+  /** Names the database and its cluster. Only the source can compare it. */
+  readonly seed: OffsetSeed;
+  /** Those through which the pipeline runs. Null until it has run, because a set-up often uses another one. */
+  readonly addresses: readonly string[] | null;
+  /** The running server, which a restart or a disk copy changes. */
+  readonly server: string | null;
+}
+
+/** The database that the config leads to. */
+export interface Here extends IdentifiedDatabase {
+  readonly address: string;
+}
+
+/** `other cluster` is a database of the same name. */
+export type Fit = 'fits' | 'other server' | 'other cluster' | 'other database';
+
+/** Separates the former addresses in an offset. An address can contain commas and spaces. */
+const BETWEEN = '\n';
+
+/** The place that an offset or a checkpoint shows. Releases before 0.7.0 saved no address. */
+export function placeOf({ identity, watermark }: OffsetSeed): Place {
+  const { ownerAddress, ownerServer = null } = recordsOf(identity);
+  return {
+    seed: { identity, watermark: repairOf(watermark)?.log ?? watermark },
+    addresses: ownerAddress === undefined ? null : [ownerAddress],
+    server: ownerServer,
+  };
+}
+
+export async function fitOf(here: Here, place: Place): Promise<Fit> {
+  const relation = await here.relate(place.seed);
+  if (relation === 'other' || hasOtherUrl(here, place)) return 'other database';
+  if (relation === 'former') return 'other cluster';
+  return isReached(here, place) ? 'fits' : 'other server';
+}
+
+/** Whether the config has one of the place's addresses, or leads to its running server. */
+export function isReached(here: Here, { addresses, server }: Place): boolean {
+  return addresses === null || addresses.includes(here.address) || server === here.runningServer;
+}
+
+/** On MySQL, a config that names `shop.outbox` reads that table through the URL of `shop_staging` too, which is another environment. */
+function hasOtherUrl(here: Here, place: Place): boolean {
+  const [now, then] = [here, place].map(({ seed }) => recordsOf(seed.identity).urlDatabase?.toLowerCase());
+  return Boolean(now) && Boolean(then) && now !== then;
+}
+
+/** The name of the outbox's database. */
+export function databaseIn(identity: SourceIdentity): string | undefined {
+  const { kind, database, table } = parseIdentity(identity);
+  return kind === 'mysql' ? table?.split('.')[0] : database;
+}
+
+export function formerAddresses(offset: SourceIdentity): string[] {
+  return recordsOf(offset).fencedAddress?.split(BETWEEN) ?? [];
+}
+
+/** The record `fencedAddress` for these addresses, without the one that the pipeline has now. */
+export function fenceOf(former: readonly string[], present: string | undefined): string | undefined {
+  return [...new Set(former)].filter((one) => one !== present).join(BETWEEN) || undefined;
+}
+
+/**
+ * Whether a confirmed move has taken the pipeline away from here. A former primary still has its own record, so only the offset can
+ * say that. A former address that now leads to the owner's server is not fenced.
+ */
+export function isFenced(offset: SourceIdentity, address: string, server: string | undefined): boolean {
+  const { ownerAddress, ownerServer, fencedServer } = recordsOf(offset);
+  if (ownerAddress === address || (server !== undefined && ownerServer === server)) return false;
+  return formerAddresses(offset).includes(address) || (server !== undefined && fencedServer === server);
+}

@@ -1,0 +1,192 @@
+import {
+  advise,
+  AS_ADMINISTRATOR,
+  COPY,
+  joined,
+  MOVED_HERE,
+  question,
+  resetting,
+  RUN_SETUP,
+  strandline,
+  type Remedy,
+  type SourceIdentity,
+} from '@strandline/core';
+import { bringStoreAlong, lostStoreError } from '../checkpoint/lost-store.js';
+import { PipelineError } from '../support/errors.js';
+import { recordsOf } from '../support/progress.js';
+import { databaseIn, placeOf, type Fit, type Here, type Place } from './place.js';
+import { joinName, PLAIN } from './scope.js';
+import type { FoundOffset, Surroundings } from './surroundings.js';
+
+/** A question that stops a start. */
+export interface Doubt {
+  /**
+   * - `moved`: the record is another database's, and a repair may confirm the move.
+   * - `failover`: only a declared failover continues here.
+   * - `unfinished`: the offset is this place's, so commands work. The SQL store is lost, or has yet to be set up.
+   * - `unknown`: the pipeline may not be as new as it looks.
+   */
+  readonly kind: 'moved' | 'failover' | 'unfinished' | 'unknown';
+  /** `setup` answers it without a flag. */
+  readonly awaitsSetup?: true;
+  readonly error: PipelineError;
+}
+
+const FAILED_OVER = 'this server has replaced that one, as in a failover';
+const DECLARE = advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`;
+
+export const NEW_ENVIRONMENT: readonly [string, Remedy] = [
+  'this is another environment',
+  advise`run ${strandline('setup', '--new-environment')}, ${AS_ADMINISTRATOR}. It discards nothing.`,
+];
+
+function doubt(kind: Doubt['kind'], problem: string, remedy: Remedy): Doubt {
+  return { kind, error: new PipelineError('PIPELINE_IDENTITY', problem, remedy) };
+}
+
+/** Such as `the database shop at db1:5432`. */
+function placeText({ seed, addresses }: Place): string {
+  const at = addresses === null || addresses.length === 0 ? '' : ` at ${addresses.join(' and ')}`;
+  return `the database ${recordsOf(seed.identity).urlDatabase || (databaseIn(seed.identity) ?? '')}${at}`;
+}
+
+function hereText({ seed, address }: Here, fit: Fit): string {
+  const which = { 'other server': ', on another server', 'other cluster': ', in another cluster' }[
+    fit as string
+  ];
+  return `This config leads to ${placeText({ seed, addresses: [address], server: null })}${which ?? ''}.`;
+}
+
+/** A reset deletes the pipeline's rows in the SQL store, which must not be the original's. */
+export function separating({ name, hasOwnStore }: Pick<Surroundings, 'name' | 'hasOwnStore'>): Remedy {
+  return hasOwnStore
+    ? resetting(name)
+    : joined(['point deadLetters at an empty database of its own. Then', resetting(name)]);
+}
+
+export function movedOrCopied(around: Surroundings, here: Here, record: Place, fit: Fit): Doubt {
+  const problem = `The pipeline ${around.name} belongs to ${placeText(record)}. ${hereText(here, fit)}`;
+  const isFailover = fit === 'other server';
+  return doubt(
+    isFailover ? 'failover' : 'moved',
+    problem,
+    question(
+      "Has the pipeline's database moved here, or is this a copy?",
+      isFailover ? [FAILED_OVER, DECLARE] : [MOVED_HERE, advise`run ${strandline('verify', '--repair')}.`],
+      [COPY, separating(around)],
+    ),
+  );
+}
+
+export function movedAway(around: Surroundings, offset: SourceIdentity): Doubt {
+  const there = placeText(placeOf({ identity: offset, watermark: '' }));
+  return doubt(
+    'failover',
+    `The pipeline ${around.name} has moved from here to ${there}.`,
+    question(
+      'Which database is this?',
+      ['this is the former primary', "give the process the new one's URL."],
+      [FAILED_OVER, DECLARE],
+      [COPY, separating(around)],
+    ),
+  );
+}
+
+/** It has no offset and no history yet, so only its starting line is at stake. */
+export function setUpElsewhere(around: Surroundings, here: Here, record: Place): Doubt {
+  return doubt(
+    'unknown',
+    `The pipeline ${around.name} was set up in ${placeText(record)}, and has not run. ${hereText(here, 'other cluster')}`,
+    question(
+      'Are the rows since that set-up to be delivered here?',
+      [
+        MOVED_HERE,
+        advise`run ${strandline('setup', '--new-environment')}, ${AS_ADMINISTRATOR}. It keeps the starting line.`,
+      ],
+      [COPY, separating(around)],
+    ),
+  );
+}
+
+export function otherStore({ name, database }: Surroundings): Doubt {
+  const error = new PipelineError(
+    'PIPELINE_STORE_BEHIND',
+    `The pipeline ${name} has its dead letters and progress among the application's tables, and the config does not name that SQL store.`,
+    `Keep deadLetters in the config, with the options { ${database.kind}: { url } }.`,
+  );
+  return { kind: 'unknown', error };
+}
+
+/**
+ * A pipeline that ran without the option `defaults` of 0.7.0 may lack the history or the whole SQL store. It starts only after `setup`,
+ * even if its role could create the tables. A rolling deploy would otherwise run it beside a process that sees neither its dead
+ * letters nor its pause.
+ */
+export function notSetUp({ name, database, isStoreImplied }: Surroundings): Doubt {
+  const mayBeReplica = isStoreImplied && database.kind === 'mysql';
+  const replica = mayBeReplica ? ' If it reads a replica, first name deadLetters on a writable server.' : '';
+  return {
+    ...doubt(
+      'unfinished',
+      `The pipeline ${name} has run with an earlier release, and is not set up for this one. Nothing was changed.`,
+      advise`${RUN_SETUP}${replica} If it has run without deadLetters, then stop all of its processes before you start a new one.`,
+    ),
+    awaitsSetup: true,
+  };
+}
+
+/** Servers from one machine image have one identity, and each may be `db:5432` in a network of its own. */
+export function storeLost(around: Surroundings, here: Here, offset: FoundOffset): Doubt {
+  const isThisServer = recordsOf(offset.identity).ownerServer === here.runningServer;
+  return { kind: 'unfinished', error: lostStoreError(around, offset, isThisServer ? [] : [NEW_ENVIRONMENT]) };
+}
+
+export function hadNoStore({ scope, identity }: FoundOffset): boolean {
+  return scope === PLAIN && recordsOf(identity).checkpoint === undefined;
+}
+
+export function lostOrRecreated(around: Surroundings, here: Here, offset: FoundOffset, fit: Fit): Doubt {
+  const { name, offsets } = around;
+  const hasStore = !hadNoStore(offset);
+  return doubt(
+    'unknown',
+    `The SQL store has no record of the pipeline ${name}, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, fit)} A first start would skip the undelivered rows.`,
+    question(
+      'Was the SQL store lost, or the database recreated?',
+      [MOVED_HERE, hasStore ? bringStoreAlong(around, offset.identity) : DECLARE],
+      NEW_ENVIRONMENT,
+      [COPY, resetting(name)],
+      ...(hasStore
+        ? [["it is the pipeline's database, and the store is lost for good", DECLARE] as const]
+        : []),
+    ),
+  );
+}
+
+export function newOrMoved(around: Surroundings, offset: FoundOffset): Doubt {
+  const { name, offsets } = around;
+  return doubt(
+    'unknown',
+    `This database has no record of the pipeline ${name}, but may have replaced the one whose offset is ${joinName(name, offset.scope)} in ${offsets.name}. A first start would skip the undelivered rows.`,
+    question(
+      "Has the pipeline's database moved here, or is this another environment?",
+      [MOVED_HERE, hadNoStore(offset) ? DECLARE : bringStoreAlong(around, offset.identity)],
+      NEW_ENVIRONMENT,
+    ),
+  );
+}
+
+export function consumerOrRenamed({ name }: Surroundings, former: string): Doubt {
+  return doubt(
+    'unknown',
+    `The pipeline ${name} is new, and ${former}, which has run on this outbox, is not in this config. After a rename, a first start would skip the undelivered events and dead letters of ${former}.`,
+    question(
+      `Is ${name} a further consumer, or was ${former} renamed?`,
+      ['it was renamed', `go back to the name ${former}, under which its progress is saved.`],
+      [
+        'it is a further consumer',
+        advise`run ${strandline('setup', '--new-consumer', '--pipeline', name)}, ${AS_ADMINISTRATOR}.`,
+      ],
+    ),
+  );
+}
