@@ -145,7 +145,7 @@ export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Pro
       'its last owner did not record history',
       'Start the pipeline with this release; rows committed after that can be verified.',
     );
-  return { ...offset, progress, saved, behind, ...(former && { former }) };
+  return { ...offset, progress, saved, behind };
 }
 
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */
