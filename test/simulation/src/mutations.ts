@@ -1544,5 +1544,4 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   environments,
   moves,
   copies,
-  images,
 };
