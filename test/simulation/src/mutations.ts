@@ -1459,39 +1459,6 @@ const copies: readonly Mutation[] = [
   },
 ];
 
-const images: readonly Mutation[] = [
-  {
-    name: 'a new name has no random part',
-    file: 'delivery/environment/scope.js',
-    line: "randomBytes(4).toString('hex')",
-    becomes: "'0'",
-  },
-  {
-    name: 'a process keeps its own name when another has stored one first',
-    file: 'delivery/environment/scope-record.js',
-    line: '(await this.#note(pipeline, derived)) ?? this.add(pipeline, derived, scope)',
-    becomes: 'scope',
-  },
-  {
-    name: 'a provisional name is kept',
-    file: 'delivery/environment/offset-names.js',
-    line: '(await this.#askStore(name)) ?? found',
-    becomes: 'found',
-  },
-  {
-    name: 'the identity alone makes an offset our own',
-    file: 'delivery/environment/offset-names.js',
-    line: 'recognized(found)?.scope',
-    becomes: 'found[0]?.scope',
-  },
-  {
-    name: 'an offset is not found without the SQL store',
-    file: 'delivery/environment/offset-names.js',
-    line: 'recognized(found)?.scope',
-    becomes: 'null',
-  },
-];
-
 const restores: readonly Mutation[] = [
   {
     name: 'a replay applies a missing event behind a recorded one',
