@@ -1,10 +1,12 @@
+import { invariant } from '@strandline/core';
 import { listTables } from '@strandline/source-kit';
-import { hasPassword, type Choice, type Step } from '@strandline/source-kit/setup';
+import { hasPassword, type Choice } from '@strandline/source-kit/setup';
 import { backquoteName, backquoteTable } from '@strandline/sql';
-import { examine, type ComponentFinding } from '../inspect/examine.js';
+import type { ComponentFinding } from '../inspect/examine.js';
+import { Setup } from '../setup/setup.js';
+import { examineStarts } from '../setup/start-checks.js';
 import { configuredOf } from './configured.js';
 import { parseTarget } from './connection-url.js';
-import { noteFirstStart } from './first-start.js';
 import { generatedPipeline } from './generated-pipeline.js';
 import { openDatabase } from './open-database.js';
 import type { InitPlan } from './plan.js';
@@ -29,44 +31,40 @@ export interface Applied {
   readonly error?: Error;
 }
 
-/** Runs the plan, and then the checks as the pipeline's role. */
+/** Gives the plan to `Setup`, and then runs its checks as the pipeline's role. Unlike `setup`, it does so while manual steps remain. */
 export async function applyPlan(
   plan: InitPlan,
   { text, variable, values }: WrittenConfig,
   password: string | null,
 ): Promise<Applied> {
-  const {
-    admin,
-    server,
-    decision: { choice },
-  } = plan;
-  const { role } = choice;
+  const [{ admin, server, survey }, { choice }] = [plan, plan.decision];
   const url = values.get(variable);
-  const done = new Set<Step>();
-  const steps = (): ReportedStep[] => plan.steps.map((step) => ({ ...step, done: done.has(step) }));
   await using pipeline = await generatedPipeline(text, new Map([[variable, admin.url], ...values]));
   const one = configuredOf(pipeline);
-  let starts: readonly string[] = [];
-  try {
-    if (plan.steps.some(({ by }) => by === null))
-      await server.run(plan.steps, password, (step) => done.add(step));
-    if (one !== null) starts = (await noteFirstStart(one, choice, { admin, url: url ?? null })).notes;
-  } catch (error) {
-    return { steps: steps(), checks: null, starts, error: error as Error };
-  }
+  invariant(one !== null, 'a generated config reads a database');
+  const setup = await Setup.ofPlan(one, choice, { admin, server, survey }, { steps: plan.steps, password });
+  // A user who runs init means a pipeline of its own, and not another one under a new name.
+  const error = await setup.apply({ newConsumer: true }, url !== undefined).then(
+    () => undefined,
+    (reason: unknown) => reason as Error,
+  );
+  const done = new Set(setup.report.steps.flatMap((step) => (step.done ? step.text : [])));
+  const steps = plan.steps.map((step) => ({ ...step, done: done.has(step.text) }));
+  if (error !== undefined) return { steps, checks: null, starts: [], error };
+  const { role } = choice;
   const applied = (skipped: string | null, findings: readonly ComponentFinding[] = []): Applied => ({
-    steps: steps(),
+    steps,
     checks: { role, skipped, findings },
-    starts,
+    starts: setup.report.notes,
   });
-  if (steps().some((step) => hasPassword(step) && !step.done)) return applied(`${role} has not been created`);
+  if (steps.some((step) => hasPassword(step) && !step.done)) return applied(`${role} has not been created`);
   if (url === undefined) return applied(`the password of ${role} is unknown`);
-  const [{ findings }, unseen] = await Promise.all([
-    examine(pipeline),
+  const [examined, unseen] = await Promise.all([
+    examineStarts([pipeline]),
     // The catalog of Postgres shows every table to every role.
     admin.protocol === 'postgres' ? [] : compareTables(url, choice),
   ]);
-  return applied(null, [...findings, ...unseen]);
+  return applied(null, [...examined.flatMap(({ findings }) => findings), ...unseen]);
 }
 
 /** Only the administrator knows for certain which tables the server hides from the role. */

@@ -7,20 +7,13 @@ import type { Configured } from './configured.js';
 import { parseTarget } from './connection-url.js';
 import { openDatabase } from './open-database.js';
 
-export interface Logins {
-  readonly admin: ConnectionTarget;
-  /** The role's URL; null if its password is unknown, and undefined if the pipeline's own connection is the role's. */
-  readonly url?: string | null;
-}
-
-/** What the command `setup` adds. `init` leaves it out, because teams run that long before they switch over. */
 export interface SetupRequest {
   readonly wasReset: boolean;
   readonly isNew: boolean;
   readonly isConsumer: boolean;
   readonly isSnapshot: boolean;
-  /** Whether an outbox that has rows gets a starting line. */
-  readonly mayDraw: () => Promise<boolean>;
+  /** Whether an outbox that has rows gets a starting line. Under `init` it never does. */
+  readonly mayDraw: (() => Promise<boolean>) | undefined;
 }
 
 export interface NotedStart {
@@ -30,25 +23,27 @@ export interface NotedStart {
   readonly record: RecordedSetup | 'failed' | null;
 }
 
-/** Records a starting line in the SQL store, so that a first start skips no row that commits from now on. */
+/**
+ * Records the environment and a starting line in the SQL store, so that a first start skips no row that commits from now on.
+ * The administrator acts for a role whose password is unknown.
+ */
 export async function noteFirstStart(
   configured: Configured,
   choice: Choice,
-  { admin, url }: Logins,
-  request?: SetupRequest,
+  { admin, knowsLogin }: { readonly admin: ConnectionTarget; readonly knowsLogin: boolean },
+  { wasReset, isNew, isConsumer, isSnapshot, mayDraw }: SetupRequest,
 ): Promise<NotedStart> {
   const { options, database, settings } = configured;
   const nothing = { notes: [], record: null };
   const { name } = options;
-  const login = url === undefined ? settings.url : url;
-  const source =
-    url === undefined ? (options.source as Source) : database.at(url ?? asRole(admin, choice.role));
+  const source = knowsLogin ? (options.source as Source) : database.at(asRole(admin, choice.role));
   const own = (databaseOf(source) ?? database).store('own');
   const isOpen = settings.start === null && options.startFrom === undefined;
   const hasTable = settings.tables.length > 0;
   try {
-    const reader = await openDatabase(login === null ? admin : parseTarget(login));
-    const { wasReset = false, isNew = false, isConsumer = true, isSnapshot = false, mayDraw } = request ?? {};
+    const reader = await openDatabase(
+      knowsLogin && settings.url !== null ? parseTarget(settings.url) : admin,
+    );
     const found = {
       wasEmpty: hasTable && (await reader.isEmpty(tablesOf(choice))),
       wasReset: wasReset || isNew,
@@ -65,7 +60,7 @@ export async function noteFirstStart(
     });
     return record === null || !isOpen
       ? nothing
-      : { notes: [startText(configured, record, request === undefined)], record };
+      : { notes: [startText(configured, record, mayDraw === undefined)], record };
   } catch (error) {
     if (!(error instanceof StrandlineError)) throw error;
     const note = `The set-up could not be recorded (${String(error.code)}), so a first start of ${name} would skip the existing rows. Run ${setupCommand(name)} again before the application writes events.`;

@@ -10,18 +10,13 @@ import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import {
   hasPassword,
   isBlocking,
-  obstacleStep,
   SetupError,
   statement,
   tablesOf,
-  withAccess,
   type Choice,
-  type ConnectionTarget,
-  type Database,
   type OutboxAccess,
   type Script,
   type Step,
-  type Survey,
 } from '@strandline/source-kit/setup';
 import { outboxAccess } from '../init/application.js';
 import {
@@ -39,6 +34,7 @@ import { openDatabase } from '../init/open-database.js';
 import { savedIdentity } from '../init/saved-identity.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
+import { outboxesOf, planSteps, type Surveyed } from './plan.js';
 import type { SetupOptions, SetupReport } from './report.js';
 import { resetPipeline } from './reset.js';
 import { doubtOf, judgeFirstStart, unlessUnreachable } from './start-checks.js';
@@ -51,17 +47,21 @@ const TABLE_BY = 'a user that may create this table and grant it';
 /** What the operator has said. `newEnvironment`: this database has replaced no other. */
 type Answers = Omit<SetupOptions, 'url'> & { readonly newEnvironment?: boolean | undefined };
 
-interface Target {
-  readonly admin: ConnectionTarget;
-  readonly server: Database;
+interface Target extends Surveyed {
   /** `IdentifiedDatabase.place` of the administrator's connection. */
   readonly place: string;
-  readonly survey: Survey;
-  /** The role of each pipeline. */
-  readonly roles: ReadonlyMap<Configured, string>;
+  readonly choiceOf: (one: Configured, isScript: boolean) => Choice;
+  /** Only from `init`, whose user has seen these statements. */
+  readonly approved?: Approved;
 }
 
-/** Makes one database fit the pipelines of a config, with the plan of `init`. It writes no file. */
+interface Approved {
+  readonly steps: readonly Step[];
+  /** Of the role that they create. */
+  readonly password: string | null;
+}
+
+/** Makes one database fit the pipelines of a config, for `setup` and `init --apply`. It writes no file. */
 export class Setup {
   /** Called before a statement gives a role its password. */
   beforeNewRole: (() => void) | undefined;
@@ -109,7 +109,26 @@ export class Setup {
     for (const one of pipelines) roles.set(one, await roleOf(one, admin, survey.user));
     const others = given.filter((pipeline) => configuredOf(pipeline) === null);
     const notes = others.map(({ name }) => `The pipeline ${name} reads no database, and was left as it is.`);
-    return new Setup(pipelines, { admin, server, place, survey, roles }, [...survey.notes, ...notes]);
+    const choose = (one: Configured, isScript: boolean): Choice =>
+      choiceOf(one, survey, roles.get(one) ?? survey.user, isScript);
+    return new Setup(pipelines, { admin, server, place, survey, choiceOf: choose }, [
+      ...survey.notes,
+      ...notes,
+    ]);
+  }
+
+  /**
+   * For `init`, which has planned the statements before there was a config. Teams run it long before they switch over, so this
+   * set-up draws a starting line only in an empty outbox.
+   */
+  static async ofPlan(
+    one: Configured,
+    choice: Choice,
+    surveyed: Surveyed,
+    approved: Approved,
+  ): Promise<Setup> {
+    const place = await placeOf(one.database, surveyed.admin.url);
+    return new Setup([one], { ...surveyed, place, choiceOf: () => choice, approved }, []);
   }
 
   private constructor(pipelines: readonly Configured[], target: Target, notes: string[]) {
@@ -141,18 +160,15 @@ export class Setup {
    * @param knowsLogin false if the role exists, and the pipelines' URL lacks its password
    */
   async apply(answers: Answers, knowsLogin = true): Promise<SetupReport> {
-    const [{ admin, place }, { reset = false, newEnvironment: isNew = false }] = [this.#target, answers];
+    const [{ admin, place, approved }, { reset = false, newEnvironment: isNew = false }] = [
+      this.#target,
+      answers,
+    ];
     if (answers.start === 'snapshot') for (const one of this.#pipelines) mustFollowLine(one);
     const wasReset = new Set<Configured>();
     for (const [one, choice] of this.#choices(false)) {
-      const access = await this.#access(choice);
-      // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
-      const isAnew = reset || isNew;
-      await this.#grant(one, choice, isAnew, access).catch((error: unknown) => {
-        if (!(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
-        return this.#grant(one, choice, isAnew, access);
-      });
-      this.#notes.push(...access.notes);
+      if (approved === undefined) await this.#grant(one, choice, reset || isNew);
+      else await this.#run(approved.steps, approved.password);
       const refusal = knowsLogin ? await checkLogin(one, admin, place) : null;
       if (refusal !== null && this.isApplied) throw refusedLogin(choice, refusal);
       if (knowsLogin && refusal === null && !choice.deadLetters) await this.#createStore(one);
@@ -237,7 +253,7 @@ export class Setup {
     knowsLogin: boolean,
     answers: Omit<SetupRequest, 'mayDraw'>,
   ): Promise<void> {
-    const { admin, server, survey } = this.#target;
+    const { admin, server, survey, approved } = this.#target;
     const start = { hasRun: false };
     const mayDraw = async (): Promise<boolean> => {
       const found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
@@ -246,8 +262,8 @@ export class Setup {
       // The line confirms nothing, so a start that can ask the offset store still stops at a former pipeline.
       return found === 'first' || found === 'unknown';
     };
-    const logins = knowsLogin ? { admin } : { admin, url: null };
-    const { notes, record } = await noteFirstStart(one, choice, logins, { ...answers, mayDraw });
+    const request = { ...answers, mayDraw: approved === undefined ? mayDraw : undefined };
+    const { notes, record } = await noteFirstStart(one, choice, { admin, knowsLogin }, request);
     if (record === null || start.hasRun || (await this.hasOffset?.(one.pipeline)) === true) return;
     if (this.refusals.has(one.name)) {
       this.#notes.push(
@@ -257,16 +273,12 @@ export class Setup {
     }
     this.#notes.push(...notes);
     if (record === 'failed') this.refusals.set(one.name, null);
-    else if (record.existing !== null) {
-      const names = new Set(tablesOf(choice).map(tableText));
-      const tables = survey.tables.filter((table) => names.has(tableText(table)));
-      this.#notes.push(...(await forecastOf(one, record.stamps, tables, server)));
-    }
+    else if (record.existing !== null)
+      this.#notes.push(...(await forecastOf(one, record.stamps, outboxesOf(survey, choice), server)));
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {
-    const { survey, roles } = this.#target;
-    const pairs = [...roles].map(([one, role]) => [one, choiceOf(one, survey, role, isScript)] as const);
+    const pairs = this.#pipelines.map((one) => [one, this.#target.choiceOf(one, isScript)] as const);
     const all = pairs.map(([, choice]) => choice);
     return pairs.map(([one, choice]) => [one, amongOthers(choice, all)]);
   }
@@ -280,17 +292,19 @@ export class Setup {
   }
 
   /** @param isAnew the pipeline's next start is a first start, whatever its stores have */
-  async #grant(one: Configured, choice: Choice, isAnew: boolean, access: OutboxAccess): Promise<void> {
-    const { settings } = one;
-    const { server, survey } = this.#target;
-    const tables = new Set(tablesOf(choice).map(tableText));
-    const obstacles = survey.tables.flatMap((table) =>
-      tables.has(tableText(table)) ? (table.obstacle ?? []) : [],
-    );
-    const steps = [
-      ...obstacles.map(obstacleStep),
-      ...withAccess(await this.#missing(one, choice, isAnew), access),
-    ];
+  async #grant(one: Configured, choice: Choice, isAnew: boolean): Promise<void> {
+    const access = await this.#access(choice);
+    const attempt = async (): Promise<void> =>
+      this.#runPlan(one, choice, await this.#plan(one, choice, isAnew, access));
+    // Set-ups of other databases may create the same role at the same time, as those of parallel tests do.
+    await attempt().catch((error: unknown) => {
+      if (!(error instanceof SetupError) || error.code !== 'SETUP_STATEMENT') throw error;
+      return attempt();
+    });
+    this.#notes.push(...(await this.#target.server.storePlace(choice)).notes, ...access.notes);
+  }
+
+  async #runPlan({ settings }: Configured, choice: Choice, steps: readonly Step[]): Promise<void> {
     if (steps.some(hasPassword) && settings.password === null)
       throw new SetupError(
         'SETUP_URL',
@@ -299,7 +313,6 @@ export class Setup {
       );
     if (steps.some((step) => step.by === null && hasPassword(step))) this.beforeNewRole?.();
     await this.#run(steps, settings.password);
-    this.#notes.push(...(await server.storePlace(choice)).notes);
   }
 
   /** For a store whose schema the plan does not grant. If its user cannot create the missing tables there, they are created for it. */
@@ -320,14 +333,19 @@ export class Setup {
   }
 
   /** The stores are asked whether the pipeline has run only if the answer can spare a manual step. */
-  async #missing({ pipeline, name }: Configured, choice: Choice, isAnew: boolean): Promise<readonly Step[]> {
+  async #plan(
+    { pipeline, name }: Configured,
+    choice: Choice,
+    isAnew: boolean,
+    access: OutboxAccess,
+  ): Promise<Step[]> {
     const { admin, server } = this.#target;
-    const steps = await server.missing(choice);
+    const steps = await planSteps(this.#target, choice, access);
     if (isAnew || steps.some(hasPassword) || !steps.some(isManual)) return steps;
     const hasRun =
       (await this.hasOffset?.(pipeline)) ??
       (await savedIdentity(admin, await server.storePlace(choice), name)) !== null;
-    return hasRun ? server.missing({ ...choice, hasRun }) : steps;
+    return hasRun ? planSteps(this.#target, { ...choice, hasRun }, access) : steps;
   }
 
   /** Unless `mustRun`, the statements that this user cannot run become manual steps, so that one report lists them all. */

@@ -90,7 +90,7 @@ async function rehearse(pipeline: Pipeline): Promise<ComponentFinding[]> {
         : { found: 'a start would fail', remedy: firstLineOf(error) };
     const finding: ComponentFinding = {
       place: 'pipeline',
-      /** Appears if a start would stop at the rows since the set-up, or refuse the repair of a gap. Only `setup` makes this check. */
+      /** Appears if a start would stop at the rows since the set-up, or refuse the repair of a gap. Only `setup` and `init` make this check. */
       check: 'setup-start',
       why: 'A first start, a change of server and a repair depend on the rows that are in the outbox.',
       ...verdict,
