@@ -140,6 +140,9 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
       scope: fitting.scope,
       doubt: await doubtOfOwnOffset(around, here, fitting),
     };
+  const { foreignTable } = around.database.settings();
+  if (foreignTable !== undefined && (await here.hasOwnOutbox?.()) === true)
+    return { ...isNew, doubt: ask.otherOutbox(foreignTable) };
   const unexplained = own.filter(({ savedAt }) => savedAt < (record.checkedAt ?? Infinity));
   const candidate = unexplained.find(
     ({ fit, identity }) =>

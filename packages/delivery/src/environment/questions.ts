@@ -117,6 +117,19 @@ export function otherStore({ name, database }: Surroundings): Doubt {
   return { kind: 'unknown', error };
 }
 
+/** On MySQL, staging would read `shop.outbox` with production's config and its own URL, and so take production's events. */
+export function otherOutbox(table: string): Doubt {
+  return doubt(
+    'unknown',
+    `This config reads ${table}, but the database in its URL has its own table of that name.`,
+    question(
+      "Is the URL's database another environment?",
+      ['this is another environment', 'name the outbox table without its database, and remove deadLetters.'],
+      ['the config is meant to read that table', "name the table's database in the source's URL."],
+    ),
+  );
+}
+
 /**
  * A pipeline that ran without the option `defaults` of 0.7.0 may lack the history or the whole SQL store. It starts only after `setup`,
  * even if its role could create the tables. A rolling deploy would otherwise run it beside a process that sees neither its dead

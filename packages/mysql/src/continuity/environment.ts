@@ -1,5 +1,5 @@
 import type { IdentifiedDatabase } from '@strandline/core';
-import { tableNameOf, TablePattern } from '@strandline/source-kit';
+import { mappingsOf, tableNameOf, TablePattern } from '@strandline/source-kit';
 import { DATABASE_PLACE, MYSQL_START_TIME, type MysqlClient } from '@strandline/sql';
 import { listMatching } from '../catalog/definitions.js';
 import { readFacts, readLogin } from '../catalog/server.js';
@@ -14,9 +14,10 @@ type InSession = <T>(operation: (sql: MysqlClient) => Promise<T>) => Promise<T>;
 
 /** `SourceDatabase.identify`. The database is that of the outbox, like the lock, even if the URL names another. */
 export async function identifyDatabase(
-  { outbox }: MysqlConfig,
+  config: MysqlConfig,
   inSession: InSession,
 ): Promise<IdentifiedDatabase> {
+  const { outbox } = config;
   const { facts, login, row, runningServer } = await inSession(async (sql) => ({
     facts: await readFacts(sql),
     login: await readLogin(sql),
@@ -54,6 +55,13 @@ export async function identifyDatabase(
         // A database is renamed by moving its tables, which leaves the SQL store behind.
         return isThisServer && (await isGone(sql, new TablePattern(table, ''))) ? 'former' : 'other';
       });
+    },
+    hasOwnOutbox: async () => {
+      const read = mappingsOf(config).map(({ table }) => new TablePattern(table, login.database, login.ignoresCase));
+      const own = read.map((pattern) => pattern.inSchema(login.database));
+      const listed = await inSession((sql) => listMatching(sql, own.map(({ like }) => like)));
+      const isIn = (patterns: TablePattern[], table: (typeof listed)[number]): boolean => patterns.some((one) => one.matches(table));
+      return listed.some((table) => isIn(own, table) && !isIn(read, table));
     },
     showsStart: async (pipeline) =>
       name !== '' &&

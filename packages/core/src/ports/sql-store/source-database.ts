@@ -105,6 +105,8 @@ export interface IdentifiedDatabase {
    * - `other`: that of any other database.
    */
   relate(saved: OffsetSeed): Promise<'same' | 'former' | 'other'>;
+  /** For a config with a `foreignTable`: whether the URL's database has a table of that name too, which the config does not read. */
+  hasOwnOutbox?(): Promise<boolean>;
   /** Whether the database has what a pipeline without a SQL store left there: the slot of its plain name, or its start record. */
   showsStart?(pipeline: string): Promise<boolean>;
 }
