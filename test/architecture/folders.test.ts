@@ -27,7 +27,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/conformance/src': 'dead-letter-store history-store offset-store log-reader source *',
 
   'packages/delivery/src':
-    '* commands runners identity status partitions session checkpoint dead-letters threads engine state environment telemetry config support',
+    '* commands runners environment status partitions session checkpoint dead-letters threads engine state telemetry config support',
 
   'packages/delivery/src/identity': '* decide.ts rules facts.ts',
 

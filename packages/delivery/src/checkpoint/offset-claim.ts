@@ -11,8 +11,8 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
-import { fenceOf, formerAddresses } from '../environment/place.js';
 import { PipelineError } from '../support/errors.js';
+import { fenceOf, formerAddresses } from '../support/fence.js';
 import { inLog, repairOf } from '../support/position.js';
 import { ownersOf, recordsOf, withoutRecords, withRecords, type Records } from '../support/progress.js';
 import { checkpointsOf, progressOf, requireProgress, resumingOn, type ClaimedProgress } from './progress.js';

@@ -7,9 +7,9 @@ import {
   type ReplayNotes,
   type ReplayRun,
 } from '@strandline/core';
-import type { Environment } from '../environment/environment.js';
 import type { CallOrigin } from '../support/call-origin.js';
 import type { CompleteSource, CompleteStore } from '../support/complete-ports.js';
+import type { Environment } from './environment-port.js';
 import type { PipelineFilter } from './filter.js';
 import type { GroupsConfig } from './groups.js';
 import type { HistoryConfig } from './history.js';

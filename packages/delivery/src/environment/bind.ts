@@ -12,7 +12,7 @@ import {
 import { overlay } from '../support/overlay.js';
 import { withRequestFields } from '../support/request-fields.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
-import { Environment } from './environment.js';
+import { RecordedEnvironment } from './environment.js';
 import { EnvironmentRecords } from './record.js';
 import { recordingScope, scopedOffsets } from './scoped-stores.js';
 import type { Surroundings } from './surroundings.js';
@@ -21,7 +21,7 @@ interface Parts {
   readonly offsets: OffsetStore;
   readonly source: Source;
   readonly deadLetters: DeadLetterStore | undefined;
-  readonly environment?: Environment;
+  readonly environment?: RecordedEnvironment;
 }
 
 /**
@@ -51,7 +51,7 @@ export function inEnvironment(
     startsEarlier: hasStartFrom || database.settings().start === 'snapshot',
     request: { pipeline: name, signal: closed.signal, log: SILENT_LOG },
   };
-  const environment = new Environment(around);
+  const environment = new RecordedEnvironment(around);
   const offsets = overlay(scopedOffsets(around, environment), {
     close(): Promise<void> {
       closed.abort();

@@ -1,9 +1,11 @@
 import { StrandlineError, type OffsetSeed, type OperationCheckpoints } from '@strandline/core';
 import { relationTo } from '../checkpoint/log-relation.js';
 import { progressOf } from '../checkpoint/progress.js';
+import type { Doubt } from '../config/environment-port.js';
+import { isFenced } from '../support/fence.js';
 import { isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
 import { definedPipelines } from './defined.js';
-import { databaseIn, fitOf, isFenced, isReached, placeOf, type Fit, type Here, type Place } from './place.js';
+import { databaseIn, fitOf, isReached, placeOf, type Fit, type Here, type Place } from './place.js';
 import * as ask from './questions.js';
 import { recordBeforeStart, type EnvironmentRecord, type Stored } from './record.js';
 import { joinName, PLAIN } from './scope.js';
@@ -30,7 +32,7 @@ export interface Decision {
   readonly record: EnvironmentRecord;
   /** That of the offset's name. Null for a new pipeline. */
   readonly scope: string | null;
-  readonly doubt: ask.Doubt | null;
+  readonly doubt: Doubt | null;
   /** The record or the offset is another place's, as in a copy. */
   readonly isElsewhere: boolean;
   /** Without a record: the offset that a declared failover would continue. */
@@ -195,11 +197,7 @@ export async function withFits(
 }
 
 /** An offset of this place names a checkpoint, unless an operator has set it or its pipeline had no SQL store. */
-async function doubtOfOwnOffset(
-  around: Surroundings,
-  here: Here,
-  own: FoundOffset,
-): Promise<ask.Doubt | null> {
+async function doubtOfOwnOffset(around: Surroundings, here: Here, own: FoundOffset): Promise<Doubt | null> {
   if (recordsOf(own.identity).checkpoint === undefined)
     return own.scope === PLAIN && around.records.isBuiltIn ? ask.notSetUp(around) : null;
   // Lost grants must not lead to a remedy that gives up the store.

@@ -1,9 +1,10 @@
 import { StrandlineError, type OffsetStore, type Remedy, type SourceIdentity } from '@strandline/core';
 import { bringStoreAlong } from '../checkpoint/lost-store.js';
+import type { Environment, EnvironmentIdentity, Standing } from '../config/environment-port.js';
+import { isFenced } from '../support/fence.js';
 import { decide, withFits, type Decision } from './decide.js';
 import { moveOffset } from './move.js';
-import { isFenced } from './place.js';
-import { movedAway, separating, type Doubt } from './questions.js';
+import { movedAway, separating } from './questions.js';
 import type { EnvironmentRecord, Id, Stored } from './record.js';
 import { derivedScope, joinName, keyPartOf, PLAIN, randomPart } from './scope.js';
 import { findOffsets, identify, unlessTransient, type Surroundings } from './surroundings.js';
@@ -11,26 +12,8 @@ import { findOffsets, identify, unlessTransient, type Surroundings } from './sur
 /** Containers may get a new address at each deploy. */
 const MAX_ADDRESSES = 20;
 
-export interface EnvironmentIdentity {
-  /** It survives moves, failovers and the recovery of a lost SQL store. A reset gives a new one. */
-  readonly id: string;
-  /** For idempotency keys. Null if an earlier release has begun the environment, because receivers have stored its keys. */
-  readonly keyPart: string | null;
-}
-
-/** What a start would find in the config's database. */
-export interface Standing {
-  readonly doubt: Doubt | null;
-  /** The record or the offset is another place's, as in a copy. `identity` is then not this database's own. */
-  readonly isElsewhere: boolean;
-  /** The SQL store may be that other place's too, so nothing may be removed from it. */
-  readonly isStoreShared: boolean;
-  /** Null for a new pipeline. */
-  readonly identity: EnvironmentIdentity | null;
-}
-
-/** Which environment a pipeline is in. `decide.ts` has the rules, and this class keeps the record. */
-export class Environment {
+/** Keeps the record of a pipeline's environment. `decide.ts` has the rules. */
+export class RecordedEnvironment implements Environment {
   readonly #around: Surroundings;
   /** Set once the SQL store has given or taken it. */
   #scope: string | null = null;
@@ -46,22 +29,18 @@ export class Environment {
     this.#around = around;
   }
 
-  /** The config has no `deadLetters`. */
   get isStoreImplied(): boolean {
     return this.#around.isStoreImplied;
   }
 
-  /** The offset store with the names of all environments. */
   get sharedOffsets(): OffsetStore {
     return this.#around.offsets;
   }
 
-  /** The steps that give a copy progress of its own. They begin in lower case. */
   get separating(): Remedy {
     return separating(this.#around);
   }
 
-  /** Changes nothing. */
   async look(): Promise<Standing> {
     const decision = await this.#decide();
     const { doubt, isElsewhere, here, record, stored, scope } = decision;
@@ -76,20 +55,17 @@ export class Environment {
     };
   }
 
-  /** For a command while the source is down: whether the config has an address through which the pipeline runs. */
   async hasKnownAddress(): Promise<boolean> {
     const { record } = await this.#read();
     return record?.addresses?.includes(this.#around.database.address) ?? true;
   }
 
-  /** Before a process writes even its status report. It throws only a question, and leaves any failure to `enter`. */
   async admit(): Promise<void> {
     const decision = await this.#decide().catch(() => null);
     if (decision?.doubt) throw decision.doubt.error;
     this.#admitted = decision;
   }
 
-  /** For a process that runs the pipeline: throws the question, or records its address and the running server. */
   async enter(): Promise<void> {
     const decision = this.#admitted ?? (await this.#decide());
     this.#admitted = null;
@@ -105,22 +81,15 @@ export class Environment {
     this.#server = here.runningServer;
   }
 
-  /** For a session whose source has connected again. That of a command records nothing. */
   async reached(server: string): Promise<void> {
     if (this.#server !== null && server !== this.#server) await this.enter();
   }
 
-  /** For a claim, because a move may have been confirmed while this process stood by. */
   refuseFenced(offset: SourceIdentity, server: string | undefined): void {
     if (isFenced(offset, this.#around.database.address, server ?? this.#server ?? undefined))
       throw movedAway(this.#around, offset).error;
   }
 
-  /**
-   * For `setup`: stores that there is no question, and gives a pipeline of an earlier release its record. It adds no address.
-   *
-   * @param upgrade precedes the record of a pipeline that must not start without a set-up
-   */
   async confirm(upgrade: () => Promise<void>): Promise<void> {
     const decision = await this.#decide();
     const { doubt, record, stored, scope } = decision;
@@ -130,10 +99,6 @@ export class Environment {
     else await this.#around.records.write(this.#around.name, { checkedAt: Date.now(), ...record });
   }
 
-  /**
-   * Records that the pipeline's database has moved here, and fences the former addresses. The offset comes first, so after a crash the
-   * question is asked again. Resolves with false if there was no such question, and throws any other.
-   */
   async move(): Promise<boolean> {
     const decision = await this.#decide();
     const { doubt, here, record, candidate } = decision;
@@ -146,7 +111,6 @@ export class Environment {
     return true;
   }
 
-  /** Stores the id if the pipeline has none yet. */
   async identity(): Promise<EnvironmentIdentity> {
     if (this.#id !== null) return identityOf(this.#id);
     const decision = await this.#decide();
@@ -160,7 +124,6 @@ export class Environment {
     return identityOf(id ?? idOf(decision, scope));
   }
 
-  /** That of the offset's name. Empty for a plain name. */
   async scope(): Promise<string> {
     this.#scope ??= (await this.#read()).scope;
     if (this.#scope !== null) return this.#scope;
@@ -179,7 +142,6 @@ export class Environment {
     return this.scope();
   }
 
-  /** A new pipeline never gets a name without a scope, so this one has run. */
   async hasPlainName(): Promise<boolean> {
     return (await this.scope()) === PLAIN;
   }
@@ -195,12 +157,10 @@ export class Environment {
     if (stored !== null && stored.scope !== this.#scope) this.forget();
   }
 
-  /** To be called when the pipeline's rows in the SQL store have been deleted. */
   forget(): void {
     [this.#scope, this.#id, this.#provisional, this.#server] = [null, null, undefined, null];
   }
 
-  /** The pipeline's latest offset for a database of this name in another cluster, and the steps that bring its SQL store here. */
   async namesake(): Promise<{ readonly name: string; readonly storeAlong: Remedy } | null> {
     const [around, here] = [this.#around, await identify(this.#around)];
     const own = await withFits(

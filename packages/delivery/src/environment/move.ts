@@ -1,8 +1,9 @@
 import { compareIdentities, parseIdentity, type Offset, type SourceIdentity } from '@strandline/core';
 import { isSameLog } from '../checkpoint/log-relation.js';
+import { fenceOf, formerAddresses } from '../support/fence.js';
 import { decodeProgress, isOfReplay, recordsOf, withRecords } from '../support/progress.js';
 import type { Decision } from './decide.js';
-import { databaseIn, fenceOf, formerAddresses, placeOf } from './place.js';
+import { databaseIn, placeOf } from './place.js';
 import { joinName, splitName } from './scope.js';
 import type { Surroundings } from './surroundings.js';
 

@@ -1,6 +1,6 @@
 import type { RegisteredPipeline } from '@strandline/core';
 import { isOfReplay, recordsOf } from '../support/progress.js';
-import type { Environment } from './environment.js';
+import type { RecordedEnvironment } from './environment.js';
 import { fitOf, placeOf, type Here } from './place.js';
 import { SEPARATOR, splitName } from './scope.js';
 import { identify, type Surroundings } from './surroundings.js';
@@ -11,11 +11,11 @@ import { identify, type Surroundings } from './surroundings.js';
  */
 export class OtherPipelines {
   readonly #around: Surroundings;
-  readonly #environment: Environment;
+  readonly #environment: RecordedEnvironment;
   /** By name. Null for a name that the SQL store does not know, and that no listing has shown. */
   readonly #scopes = new Map<string, string | null>();
 
-  constructor(around: Surroundings, environment: Environment) {
+  constructor(around: Surroundings, environment: RecordedEnvironment) {
     this.#around = around;
     this.#environment = environment;
   }

@@ -12,25 +12,12 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { bringStoreAlong, lostStoreError } from '../checkpoint/lost-store.js';
+import type { Doubt } from '../config/environment-port.js';
 import { PipelineError } from '../support/errors.js';
 import { recordsOf } from '../support/progress.js';
 import { databaseIn, placeOf, type Fit, type Here, type Place } from './place.js';
 import { joinName, PLAIN } from './scope.js';
 import type { FoundOffset, Surroundings } from './surroundings.js';
-
-/** A question that stops a start. */
-export interface Doubt {
-  /**
-   * - `moved`: the record is another database's, and a repair may confirm the move.
-   * - `failover`: only a declared failover continues here.
-   * - `unfinished`: the offset is this place's, so commands work. The SQL store is lost, or has yet to be set up.
-   * - `unknown`: the pipeline may not be as new as it looks.
-   */
-  readonly kind: 'moved' | 'failover' | 'unfinished' | 'unknown';
-  /** `setup` answers it without a flag. */
-  readonly awaitsSetup?: true;
-  readonly error: PipelineError;
-}
 
 const FAILED_OVER = 'this server has replaced that one, as in a failover';
 const DECLARE = advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`;

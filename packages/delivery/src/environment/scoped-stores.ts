@@ -1,7 +1,7 @@
 import type { ControlStore, DeadLetterStore, FormerControls, OffsetStore } from '@strandline/core';
 import { overlay } from '../support/overlay.js';
 import { fieldsOf, isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
-import type { Environment } from './environment.js';
+import type { RecordedEnvironment } from './environment.js';
 import { OtherPipelines } from './other-pipelines.js';
 import { joinName, SEPARATOR, splitName } from './scope.js';
 import type { Surroundings } from './surroundings.js';
@@ -9,7 +9,7 @@ import type { Surroundings } from './surroundings.js';
 type Named = (name: string, ...rest: unknown[]) => Promise<unknown>;
 
 /** The offset store as one environment sees it. A name from a listing keeps the scope that it has. */
-export function scopedOffsets(around: Surroundings, environment: Environment): OffsetStore {
+export function scopedOffsets(around: Surroundings, environment: RecordedEnvironment): OffsetStore {
   const { name: pipeline, offsets: store, database } = around;
   const others = new OtherPipelines(around, environment);
   // `orders#replay` belongs to `orders`.
@@ -66,7 +66,7 @@ export function scopedOffsets(around: Surroundings, environment: Environment): O
 }
 
 /** A SQL store whose checkpoints say where the last owner kept the offset. */
-export function recordingScope(store: DeadLetterStore, environment: Environment): DeadLetterStore {
+export function recordingScope(store: DeadLetterStore, environment: RecordedEnvironment): DeadLetterStore {
   const { checkpoints } = store;
   if (checkpoints === undefined) return store;
   return overlay(store, {

@@ -27,7 +27,7 @@ import { halfRebuiltProblems } from './half-rebuilt.js';
 import { count, problem, span, type Found, type Overrides } from './problem-text.js';
 import { retainedLogProblems } from './retained-log.js';
 import type { PipelineStatus, StartFromStatus } from './status.js';
-import type { Doubt } from '../environment/questions.js';
+import type { Doubt } from '../config/environment-port.js';
 import { problemOf } from '../support/errors.js';
 
 /** The state of a pipeline, as far as the caller can see it. A problem's message has a key only if `stores` has it. */

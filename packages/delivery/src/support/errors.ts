@@ -50,12 +50,10 @@ export type PipelineErrorCode =
   /** Concurrent changes kept the pause or hold from being saved. Run the command again. */
   | 'PIPELINE_CONTROLS_MOVED'
   /**
-   * The saved offset belongs to another source than the config's, or that cannot be checked. Correct the connection.
-   * On MySQL and MariaDB, also: the config names the outbox or the SQL store of
-   * another database than its URL does. Name the table without its database. Also: this database may have replaced one in which
-   * the pipeline has run, or `testPipeline` was given one in which it has. Also: the offset is being saved from another server. Give a
-   * copy its own `keyPrefix`, or declare a failover with `strandline verify --repair --failover`. Also: the pipeline has run
-   * without `defaults` before an upgrade, and needs `strandline setup`.
+   * The database is not the place of the pipeline's environment, as in a copy or after a move, or the pipeline may not be as new as it
+   * looks. The error asks, and has a command for each answer. Also: the saved offset belongs to another source than the config's, or that
+   * cannot be checked. Also: `testPipeline` was given a database in which the pipeline has run. Also: the pipeline has run without
+   * `defaults` before an upgrade, and needs `strandline setup`.
    */
   | 'PIPELINE_IDENTITY'
   /**

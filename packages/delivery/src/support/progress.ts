@@ -38,7 +38,7 @@ export interface Records {
   readonly ownerAddress?: string | undefined;
   /** The running server behind that address. It can be absent until the owner's first commits. */
   readonly ownerServer?: string | undefined;
-  /** The addresses that confirmed moves have fenced, and the server of the last one. See `environment/place.ts`. */
+  /** The addresses that confirmed moves have fenced, and the server of the last one. See `fence.ts`. */
   readonly fencedAddress?: string | undefined;
   readonly fencedServer?: string | undefined;
 }

@@ -57,10 +57,18 @@ export async function identifyDatabase(
       });
     },
     hasOwnOutbox: async () => {
-      const read = mappingsOf(config).map(({ table }) => new TablePattern(table, login.database, login.ignoresCase));
+      const read = mappingsOf(config).map(
+        ({ table }) => new TablePattern(table, login.database, login.ignoresCase),
+      );
       const own = read.map((pattern) => pattern.inSchema(login.database));
-      const listed = await inSession((sql) => listMatching(sql, own.map(({ like }) => like)));
-      const isIn = (patterns: TablePattern[], table: (typeof listed)[number]): boolean => patterns.some((one) => one.matches(table));
+      const listed = await inSession((sql) =>
+        listMatching(
+          sql,
+          own.map(({ like }) => like),
+        ),
+      );
+      const isIn = (patterns: TablePattern[], table: (typeof listed)[number]): boolean =>
+        patterns.some((one) => one.matches(table));
       return listed.some((table) => isIn(own, table) && !isIn(read, table));
     },
     showsStart: async (pipeline) =>
