@@ -7,13 +7,13 @@ import { startRedis } from '@strandline/servers';
 import { runSql, TestLog, waitUntil } from '@strandline/test-kit';
 import { mysql, postgres } from 'strandline';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { ScopeRecord } from '../../../packages/delivery/src/environment/scope-record.js';
+import { EnvironmentRecords } from '../../../packages/delivery/src/environment/record.js';
 import { derivedScope } from '../../../packages/delivery/src/environment/scope.js';
 import { Deployment } from '../shared/deployment.js';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
 
 const DERIVED = /^orders\/\w+\.[0-9a-f]{8}$/;
-const RANDOM = /^orders\/\w+\.[0-9a-f]{8}\.[0-9a-f]{8}$/;
+const RANDOM = /^orders\/\w+\.[0-9a-f]{8}\.[0-9a-f]{12}$/;
 
 let redisUrl: string;
 let prefixes = 0;
@@ -44,7 +44,7 @@ async function takeDerivedName({ url }: Deployment, pipelines: readonly string[]
   const { signal } = new AbortController();
   const scope = derivedScope(await database.identify({ pipeline: 'orders', signal, log: new TestLog() }));
   const store = database.store('own');
-  for (const name of pipelines) await new ScopeRecord(store.idLists?.()).add(name, scope, scope);
+  for (const name of pipelines) await new EnvironmentRecords(store).setId(name, { scope, id: scope });
   await store.close();
 }
 
@@ -213,7 +213,15 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
     live.server = await opened(disk);
     await runSql(live.server.url('shop'), 'drop schema strandline cascade');
     expect((await live.ask(`setup --url ${live.server.url('shop')}`)).code).toBe(1);
-    expect(await live.refusal()).toContain('PIPELINE_STORE_BEHIND');
+    expect(await live.refusal()).toMatch(/PIPELINE_IDENTITY[^]*Was the SQL store lost/);
+    const names = await live.names();
+    await live.server.pay('shop', 2);
+    await live.ask('verify --repair --failover --yes');
+    const refusal = await live.refusal();
+    expect(refusal).toContain('PIPELINE_STORE_BEHIND');
+    await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(refusal)?.[1] ?? ''} --yes`);
+    await live.delivers(3);
+    expect([await live.names(), live.handled]).toEqual([names, [1, 2, 3]]);
   });
 
   test("a reset gives a physical copy a name of its own, and keeps production's offset", async () => {

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { startRedis } from '@strandline/servers';
-import { waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { TcpProxy, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 import type { DatabaseHost } from '../year/servers/database-host.js';
@@ -8,6 +8,7 @@ import { startHost } from '../year/servers/start-host.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' };
 const REPAIR = 'verify --repair --pipeline orders';
+const FAILOVER = 'verify --repair --failover --pipeline orders';
 const RESET = 'setup --reset --pipeline orders';
 
 /** The fields that an error, a finding, a problem and a report have in common. */
@@ -96,8 +97,6 @@ class Shop {
     await waitUntil(
       'it is ready or has ended',
       () => command.child.exitCode !== null || command.stderr.includes('ready: '),
-      // At a new address, a start first watches the offset.
-      { deadlineMs: 60_000 },
     );
     return command;
   }
@@ -218,27 +217,20 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)(
       await shop.host.createDatabase('moved');
       await shop.host.restore('moved', { host, database: 'moved' }, 'both');
       await shop.setup();
-      const code = {
-        postgres: 'PG_OFFSET_FOREIGN',
-        mysql: 'MYSQL_OFFSET_FOREIGN',
-        mariadb: 'MYSQL_POSITION_AHEAD',
-      };
-      await shop.expectCause(code[kind], [REPAIR, RESET]);
+      await shop.expectCause('PIPELINE_IDENTITY', [REPAIR, RESET]);
       await shop.expectRepair();
     });
 
-    test('about a move without the SQL store, also after offsets set', async () => {
+    test('about a move without the SQL store, which offsets set does not hide', async () => {
       const shop = await new Shop(host, 'bare').begin();
       shop.host = await owned(host.startAnother());
       await shop.host.createDatabase('bare');
       await shop.host.restore('bare', { host, database: 'bare' }, 'application');
       await shop.setup();
       await shop.expectCause('PIPELINE_IDENTITY', null);
-      expect(await shop.ask('offsets set now --yes --pipeline orders')).toMatchObject({ code: 0 });
-      // A binlog has the position, so the pipeline starts there as it was told to.
-      if (!isPostgres) return;
-      await shop.expectCause('PG_SLOT_MISSING', ['offsets reset --pipeline orders']);
-      expect(await shop.ask('offsets reset --yes --pipeline orders')).toMatchObject({ code: 0 });
+      expect((await shop.ask('offsets set now --yes --pipeline orders')).stderr).toContain(
+        'PIPELINE_IDENTITY',
+      );
       expect(await shop.refusal()).toMatchObject({ code: 'PIPELINE_IDENTITY' });
       await shop.host.restore('bare', { host, database: 'bare' }, 'store');
       await shop.setup();
@@ -258,11 +250,18 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)(
       await shop.whileRunning(() => shop.deliver(3));
       await first[Symbol.asyncDispose]();
       shop.host = backup;
-      const { code, commands } = await shop.refusal();
-      expect(code).toMatch(/^(PG_RESTORED|MYSQL_POSITION_AHEAD)$/);
       // The backup has another address, so it may also be a copy.
-      expect(commands).toEqual([REPAIR, RESET, 'setup --reset --pipeline mails']);
-      await shop.expectCause(code, commands);
+      await shop.expectCause('PIPELINE_IDENTITY', [FAILOVER, RESET]);
+    });
+
+    test.runIf(kind !== 'mariadb')('about lost commits behind the same address', async () => {
+      const first = await owned(host.startAnother());
+      const shop = await new Shop(first, 'shortened').begin();
+      const backup = await owned(first.startPhysicalCopy());
+      await shop.whileRunning(() => shop.deliver(3));
+      await first[Symbol.asyncDispose]();
+      await using _address = await TcpProxy.start(backup.adminUrl(), undefined, first.port);
+      await shop.expectCause(isPostgres ? 'PG_RESTORED' : 'MYSQL_POSITION_AHEAD', [REPAIR]);
     });
 
     test.runIf(isPostgres)('about a physical copy, for which doctor has one remedy', async () => {
@@ -273,11 +272,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)(
         shop.host = copy;
         await shop.refusal();
       });
-      await shop.expectCause('PIPELINE_IDENTITY', [
-        'verify --repair --failover --pipeline orders',
-        RESET,
-        'setup --reset --pipeline mails',
-      ]);
+      await shop.expectCause('PIPELINE_IDENTITY', [FAILOVER, RESET]);
       expect((await shop.ask('doctor --pipeline orders')).stdout).not.toContain('PG_RESTORED');
     });
   },

@@ -139,7 +139,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
     const refusal = await next.refusal('--pipeline', 'orders');
     expect(refusal).toContain('PIPELINE_IDENTITY');
     expect(refusal).not.toContain('--reset');
-    expect(refusal).toContain('stop mail once no dead letter waits');
+    expect(refusal).toContain('discards what other pipelines have stored here');
 
     const [, flags = ''] = /another environment: run `strandline setup ([^`]+)`/.exec(refusal) ?? [];
     expect((await next.ask('setup', ...flags.split(' '))).stdout).toMatch(/fits the config\.\n$/);

@@ -188,14 +188,13 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         };
         await shop.setUp(false, { source: sourceOf(shop.url, pattern) });
         await shop.pay(1);
-        expect(await shop.refusal()).toMatch(/would skip[^]*'snapshot'[^]*strandline setup --reset/);
+        expect(await shop.refusal()).toMatch(
+          /would skip[^]*setup --start snapshot[^]*strandline setup --reset/,
+        );
 
         if (remedy === 'snapshot') {
-          const snapshot = () => ({
-            source: sourceOf(shop.url, { [isPostgres ? 'start' : 'firstStart']: 'snapshot' }),
-          });
-          await shop.setUp(false, snapshot());
-          await shop.delivers([1, 2], snapshot());
+          await setup(shop.define(), { url: server.url(name), start: 'snapshot' });
+          await shop.delivers([1, 2]);
         } else {
           expect((await shop.setUp(true)).notes.join()).toContain('will skip the existing rows');
           await shop.delivers([2]);
@@ -211,12 +210,15 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       });
     });
 
-    test("needs no set-up with an administrator's URL, and warns after a renaming", async () => {
+    test("needs no set-up with an administrator's URL, and asks after a renaming", async () => {
       await server.create('plain');
       const shop = environment('plain');
       await shop.delivers([1], { source: sourceOf(server.url('plain')) });
-      await shop.delivers([2], { source: sourceOf(server.url('plain')), name: 'sales' });
-      expect(JSON.stringify(shop.log)).toContain('The pipeline orders has read the same outbox');
+      await shop.pay(2);
+      expect(await shop.refusal({ source: sourceOf(server.url('plain')), name: 'sales' })).toMatch(
+        /go back to the name orders[^]*setup --new-consumer/,
+      );
+      await shop.delivers([2, 3], { source: sourceOf(server.url('plain')) });
     });
   });
 

@@ -229,10 +229,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
         1,
         expect.stringMatching(/Another row has taken the id 1[^]*orders will not start/),
       ]);
-      expect(await shop.refusal()).toContain(`${startOption}: 'snapshot'`);
-      const snapshot = { source: { [startOption]: 'snapshot' } };
-      await shop.setUp(snapshot);
-      await shop.delivers([1, 2, 3, 4], snapshot);
+      await shop.follow(await shop.refusal(), 'setup --start snapshot');
+      await shop.delivers([1, 2, 3, 4]);
     });
 
     test('stops it if the counter was set back to the middle of many rows', async () => {

@@ -52,18 +52,15 @@ function deployment(serverUrl: string, redisUrl: string) {
   const role = Object.assign(new URL(admin), { username: 'strandline', password: 'secret' }).href;
   const env = { STRANDLINE_DATABASE_URL: role };
   const source = serverUrl.startsWith('postgres') ? 'postgres' : 'mysql';
-  const configure = (keyPrefix: string) => {
-    writeFileSync(
-      folder.file(CONFIG),
-      `import { appendFileSync } from 'node:fs';
+  writeFileSync(
+    folder.file(CONFIG),
+    `import { appendFileSync } from 'node:fs';
       import { definePipeline, env, ${source}, redisOffsets } from 'strandline';
       export default definePipeline({ name: 'orders', onGap: 'repair',
         source: ${source}({ url: env('STRANDLINE_DATABASE_URL'), outbox: ${JSON.stringify(OUTBOX)} }),
-        offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: '${keyPrefix}' }),
+        offsets: redisOffsets({ url: '${redisUrl}', keyPrefix: 'shared' }),
         handle: ({ payload }) => appendFileSync('handled.txt', payload.n + ' ') });`,
-    );
-  };
-  configure('shared');
+  );
   const file = folder.file('handled.txt');
   const handled = () => (existsSync(file) ? readFileSync(file, 'utf8').trim().split(' ').map(Number) : []);
   const write = (n: number) =>
@@ -75,16 +72,20 @@ function deployment(serverUrl: string, redisUrl: string) {
     return command;
   };
   return {
-    ...{ admin, configure, handled, run, write },
+    ...{ admin, handled, run, write },
     ask: (...args: string[]) => folder.ask(args, env),
     async delivers(n: number) {
       await write(n);
       await waitUntil(`event ${String(n)} is handled`, () => handled().includes(n), { deadlineMs: 60_000 });
     },
-    async refusal(advice = 'keyPrefix') {
+    async declare() {
+      const { code, stdout, stderr } = await folder.ask(['verify', '--repair', '--failover', '--yes'], env);
+      expect(code, stdout + stderr).toBe(0);
+    },
+    async refusal() {
       const command = await run();
       expect(command.child.exitCode, command.stderr).toBe(1);
-      expect(command.stderr).toMatch(new RegExp(`PIPELINE_IDENTITY[^]*${advice}`));
+      expect(command.stderr).toMatch(/PIPELINE_IDENTITY[^]*verify --repair --failover[^]*setup --reset/);
       return command.message;
     },
   };
@@ -122,43 +123,42 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     return { live, owner: await live.run(), proxy, at, copyUrl, directUrl: servers.url };
   }
 
-  test('a copy is refused, also while production is deployed, and runs with its own keyPrefix', async () => {
+  test('a copy is refused, also while production is stopped, and runs after a reset', async () => {
     const { live, owner, at, copyUrl } = await copied();
     const staging = at(copyUrl);
     expect((await live.ask('pause')).code).toBe(0);
     const doctor = await staging.ask('doctor');
-    expect([doctor.code, doctor.stdout]).toEqual([1, expect.stringContaining('keyPrefix')]);
+    expect([doctor.code, doctor.stdout]).toEqual([1, expect.stringContaining('--failover')]);
     expect((await staging.ask('setup', '--url', staging.admin)).code).toBe(1);
     expect((await live.ask('resume')).code).toBe(0);
     await live.delivers(2);
     expect(owner.stderr).not.toContain('lost ownership');
 
     await stop(owner);
+    await staging.write(10);
     const exported = async () => (await live.ask('offsets', 'export')).stdout.replace(/.*exportedAt.*/, '');
     const before = await exported();
     await staging.refusal();
-    await waitUntil("status says that the position is production's", async () =>
-      /another server's[^]*keyPrefix/.test((await staging.ask('status', '--json')).stdout),
-    );
+    expect(JSON.parse((await staging.ask('status', '--json')).stdout)).toMatchObject({ isElsewhere: true });
     for (const command of [
       'offsets reset --force --yes',
       'offsets set now --yes',
       'verify --repair --yes',
-      `setup --reset --yes --url ${staging.admin}`,
-      'destroy --yes',
       'pause',
     ]) {
       const { code, stderr } = await staging.ask(...command.split(' '));
-      expect([code, stderr], command).toEqual([1, expect.stringContaining('keyPrefix')]);
+      expect([code, stderr], command).toEqual([1, expect.stringContaining('PIPELINE_IDENTITY')]);
     }
     expect(await exported()).toBe(before);
 
-    await live.run();
-    staging.configure('staging');
+    const production = await live.run();
+    const reset = await staging.ask('setup', '--reset', '--yes', '--url', staging.admin);
+    expect(reset.code, reset.stdout + reset.stderr).toBe(0);
     await staging.run();
     await staging.delivers(11);
     await live.delivers(3);
     expect([live.handled(), staging.handled()]).toEqual([[1, 2, 3], [11]]);
+    expect(production.stderr).not.toContain('lost ownership');
   });
 
   test('the printed command declares a failover, and the former owner stays fenced', async () => {
@@ -172,7 +172,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     const declared = await promoted.ask(...command, '--yes');
     expect(declared.code, declared.stdout + declared.stderr).toBe(0);
     expect(await owner.exitCode()).toBe(1);
-    expect(await live.refusal()).toContain('failover');
+    expect(await live.refusal()).toContain('has moved from here');
     const successor = await promoted.run();
     await promoted.delivers(3);
     await stop(successor);
@@ -180,29 +180,25 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     expect([live.handled(), promoted.handled()]).toEqual([[1], [2, 3]]);
   });
 
-  // On MySQL and MariaDB such an owner cannot save its offset, so the new process takes over.
-  test.runIf(kind === 'postgres')(
-    'a failover is declared while the former owner waits for its server',
-    async () => {
-      const { owner, proxy, at, copyUrl } = await copied();
-      await proxy[Symbol.asyncDispose]();
-      const promoted = at(copyUrl);
-      await promoted.write(2);
-      const command = /`strandline ([^`]+)`/.exec(await promoted.refusal())?.[1] ?? '';
-      const { stdout } = await promoted.ask('status');
-      expect(stdout).toContain(command);
-      expect(stdout).not.toContain('No action needed');
+  test('a failover is declared while the former owner waits for its server', async () => {
+    const { owner, proxy, at, copyUrl } = await copied();
+    await proxy[Symbol.asyncDispose]();
+    const promoted = at(copyUrl);
+    await promoted.write(2);
+    const command = /`strandline ([^`]+)`/.exec(await promoted.refusal())?.[1] ?? '';
+    const { stdout } = await promoted.ask('status');
+    expect(stdout).toContain(command);
+    expect(stdout).not.toContain('No action needed');
 
-      const declared = await promoted.ask(...command.split(' '), '--yes');
-      expect(declared.code, declared.stdout + declared.stderr).toBe(0);
-      expect(owner.child.exitCode).toBeNull();
-      await promoted.run();
-      await promoted.delivers(3);
-      expect(promoted.handled()).toEqual([2, 3]);
-    },
-  );
+    const declared = await promoted.ask(...command.split(' '), '--yes');
+    expect(declared.code, declared.stdout + declared.stderr).toBe(0);
+    expect(owner.child.exitCode).toBeNull();
+    await promoted.run();
+    await promoted.delivers(3);
+    expect(promoted.handled()).toEqual([2, 3]);
+  });
 
-  test('a standby at a second address of the server takes over, and so does a new address after the owner has died', async () => {
+  test('a standby at a second address of the server takes over, but another server only after the command', async () => {
     const { owner, at, copyUrl, directUrl } = await copied();
     const direct = at(directUrl);
     const standby = await direct.run();
@@ -210,8 +206,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     await standby.says('"msg":"running"');
     await standby.kill();
     const promoted = at(copyUrl);
+    await promoted.refusal();
+    await promoted.declare();
     await promoted.run();
     await promoted.delivers(2);
+    expect(promoted.handled()).toEqual([2]);
   });
 
   /** The second server has handled events 2 to 4, which the first one lacks. A process on the first one has ended. */
@@ -219,6 +218,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     const { live, owner, at, copyUrl } = await copied();
     await stop(owner);
     const promoted = at(copyUrl);
+    await promoted.declare();
     const successor = await promoted.run();
     for (const n of [2, 3, 4]) await promoted.delivers(n);
     await stop(successor);
@@ -235,8 +235,6 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
   test('an outdated copy follows its answer, and leaves production alone', async () => {
     const { live: staging, promoted: production, stale } = await outdated();
     await staging.write(10);
-    expect(stale.message).toMatch(/If this is a copy.*keyPrefix/);
-    staging.configure('staging');
     const reset = await staging.ask(
       ...commandAfter('this is a copy', stale),
       '--yes',
@@ -266,7 +264,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
   test('a former primary that has come back is not advised to repair without a question', async () => {
     const { live, promoted, stale } = await outdated();
     const asked =
-      /If this is the former primary, .*: give[^]*If this server has replaced that one[^]*verify --repair/;
+      /If this is the former primary: give[^]*If this server has replaced that one[^]*verify --repair --failover/;
     expect(stale.message).toMatch(asked);
     const { stdout } = await live.ask('verify');
     expect(stdout).toMatch(asked);
@@ -288,7 +286,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     await live.delivers(2);
     await owner.says('lost ownership');
     expect(successor.child.exitCode).toBeNull();
-    expect(successor.stderr).not.toContain('keyPrefix');
+    expect(successor.stderr).not.toContain('PIPELINE_IDENTITY');
   });
 });
 
@@ -296,7 +294,7 @@ test.each([
   { answer: 'a copy', command: 1, handled: [11] },
   { answer: 'the replacement', command: 0, handled: [2, 11] },
 ])(
-  'a snapshot of a MariaDB stays refused while production is deployed, and then runs as $answer',
+  'a snapshot of a MariaDB stays refused while production is stopped, and then runs as $answer',
   { timeout: 300_000 },
   async ({ command, handled }) => {
     const [host, redis] = [
@@ -310,10 +308,10 @@ test.each([
     await live.write(2);
     const snapshot = deployment(disposed(await host.startPhysicalCopy()).adminUrl(), redis.url);
     const owner = await live.run();
-    await snapshot.refusal('still runs');
+    await snapshot.refusal();
     await stop(owner);
 
-    const commands = [...(await snapshot.refusal('earlier attempt')).matchAll(/`strandline ([^`]+)`/g)];
+    const commands = [...(await snapshot.refusal()).matchAll(/`strandline ([^`]+)`/g)];
     const args = commands[command]?.[1]?.split(' ') ?? [];
     const followed = await snapshot.ask(
       ...args,

@@ -239,6 +239,7 @@ test('a restore is reported with or without the slot, and only the slot gives it
     const moved = (url = ''): string => url.replace(new URL(server.url).host, new URL(backup.url).host);
     app.admin = moved(app.admin);
     app.options = { ...app.options, url: moved(app.options.url) };
+    await app.recordAddress(backup.url);
   }
 
   await withoutSlot.start();

@@ -1,4 +1,5 @@
 import { startReplica, type MysqlServer } from '@strandline/servers';
+import { TcpProxy } from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { bothKinds } from '../shared/mysql-follower.js';
@@ -83,13 +84,16 @@ test('a Postgres standby cannot be read, and the primary then continues', async 
   await app.startWithRow();
   await app.stop();
   await app.sql(row(2));
+  await using address = await TcpProxy.start(primary.url);
+  await app.recordAddress(address.url);
   await primary.stop();
   cluster.copyAsStandby('primary', 'standby');
   await primary.start();
   await using standby = await cluster.start('standby');
+  address.redirect(standby.url);
   const { url = '' } = app.options;
 
-  await app.start({ url: url.replace(new URL(primary.url).host, new URL(standby.url).host) });
+  await app.start({ url: url.replace(new URL(primary.url).host, new URL(address.url).host) });
   expect((await app.failure('LETTERS_UNAVAILABLE')).remedy).toMatch(
     /^Check that the address leads to a writable primary\. A/,
   );

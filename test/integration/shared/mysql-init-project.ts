@@ -14,6 +14,7 @@ import {
 import { expect } from 'vitest';
 import { withoutHistory } from './history-stage.js';
 import { InitFolder } from './init-folder.js';
+import { recordAddress } from './recorded-address.js';
 
 const COLUMNS = 'id bigint primary key auto_increment, k varchar(64) not null, payload text';
 
@@ -23,7 +24,7 @@ let projects = 0;
 export class InitProject extends InitFolder {
   /** Of the database and of the user. */
   readonly name = `shop${String((projects += 1))}`;
-  /** The server that the pipeline reads; statements go to `primary`. */
+  /** The server that the pipeline reads; statements go to `primary`. A change counts as one behind the same address. */
   server: MysqlServer;
   /** Set to connect through a proxy instead, in plain text. */
   port: number | null = null;
@@ -32,10 +33,12 @@ export class InitProject extends InitFolder {
   /** False gives it a store that supports none, so that the errors of a gap name other remedies than a repair. */
   hasHistory = true;
   #error: StrandlineError | null = null;
+  /** The server for which the last pipeline was defined. */
+  #recorded: MysqlServer;
 
   private constructor(public primary: MysqlServer) {
     super();
-    this.server = primary;
+    this.server = this.#recorded = primary;
   }
 
   /** It stops at a gap and at a row that cannot be delivered. */
@@ -86,9 +89,19 @@ export class InitProject extends InitFolder {
   /** The option `deadLetters`. The reader of a replica names the SQL store on the primary. */
   store(): DeadLetterStore | undefined {
     if (this.server === this.primary && this.hasHistory) return undefined;
+    return this.hasHistory ? this.#storeOnPrimary() : withoutHistory(this.#storeOnPrimary());
+  }
+
+  #storeOnPrimary(): DeadLetterStore {
     const url = Object.assign(new URL(super.url), { port: String(this.primary.port) }).href;
-    const store = deadLetters({ mysql: { url }, schema: `strandline_${this.name}` });
-    return this.hasHistory ? store : withoutHistory(store);
+    return deadLetters({ mysql: { url }, schema: `strandline_${this.name}` });
+  }
+
+  override async define(): Promise<Pipeline> {
+    if (this.server !== this.#recorded)
+      await recordAddress(this.store() ?? this.#storeOnPrimary(), `${this.name}-outbox`, this.url);
+    this.#recorded = this.server;
+    return super.define();
   }
 
   override get url(): string {

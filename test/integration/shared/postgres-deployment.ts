@@ -17,6 +17,7 @@ import {
 import { expect } from 'vitest';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
 import { withoutHistory } from './history-stage.js';
+import { recordAddress } from './recorded-address.js';
 import { explained } from './stage.js';
 
 export const PLAIN = 'create table outbox (id int, key text, payload text)';
@@ -121,6 +122,12 @@ export class Deployment implements AsyncDisposable {
       handle: (event) => this.events.push(event),
       ...this.settings,
     });
+  }
+
+  /** Lets the next start take the server of this URL for one behind the same address. */
+  async recordAddress(url: string): Promise<void> {
+    const store = deadLetters({ postgres: { url: this.options.url ?? '' }, schema: 'strandline' });
+    await recordAddress(store, this.name, url);
   }
 
   /** The findings of `strandline doctor`. */

@@ -37,8 +37,7 @@ describe.each(releases('postgres-copies'))('copies of release %s', (release) => 
     test('a refused copy stays refused until a failover is declared', async () => {
       const golden = await restoreConfigured(await database(kind), refused);
       if (kind === 'mariadb') await asSnapshot(golden.db, refused);
-      await expectRefused(golden, `(${ownerOf(refused).address})`);
-      await expectRefused(golden, 'an earlier attempt found it');
+      await expectRefused(golden, `at ${ownerOf(refused).address}`);
       {
         await using pipeline = golden.define();
         await pipeline.repair({ failover: true, review: () => undefined });
@@ -59,7 +58,7 @@ describe.each(releases('postgres-copies'))('copies of release %s', (release) => 
     test.each(['address', 'server'] as const)('a former primary is fenced by its %s alone', async (field) => {
       const place = { [field]: fenced.place?.[field] };
       const golden = await restoreConfigured(await database(kind), { ...fenced, place });
-      await expectRefused(golden, 'when a failover was declared');
+      await expectRefused(golden, 'has moved from here');
     });
 
     test('the server to which a failover was declared continues', async () => {

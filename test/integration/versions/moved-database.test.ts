@@ -10,7 +10,7 @@ import {
   upgradePostgres,
   type MysqlServer,
 } from '@strandline/servers';
-import { runSql, TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { runSql, TcpProxy, TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
   definePipeline,
   mysql,
@@ -168,10 +168,6 @@ class Shop {
     );
   }
 
-  repair(): Promise<void> {
-    return this.each((pipeline) => pipeline.repair({ review: () => undefined }));
-  }
-
   /** The held and the parked key get their events once, and the bookmark is there. */
   async finish(...rows: string[]): Promise<void> {
     this.#isBroken = false;
@@ -194,28 +190,25 @@ class Shop {
     return Object.fromEntries(all.map(({ pipeline, offset }) => [pipeline, offset]));
   }
 
-  /** Checks what the commands say before the confirmation, and that neither they nor the confirmation change a former offset. */
-  async expectMove(confirm: () => Promise<void> = () => this.repair()): Promise<void> {
+  /** Checks that a start asks, and that neither it nor status changes an offset. Resolves with the offsets. */
+  async expectQuestion(command = 'verify --repair'): Promise<Record<string, unknown>> {
     const before = await this.stored();
     const { stdout } = await this.ask('status', '--pipeline', 'orders');
-    expect(stdout).toMatch(/saved +for another database, as orders\/\S+: .*epoch/);
-    expect(stdout.replaceAll(/\s+/g, ' ')).toContain('run `strandline verify --repair --pipeline orders`');
-    await this.each(async (pipeline) => {
-      const { former } = await pipeline.offset.show();
-      expect(former).toMatchObject({ hasCheckpoint: true, offset: before[former?.name ?? ''] });
-    });
+    expect(stdout).toMatch(/saved +for another database: .*epoch/);
+    expect(stdout.replaceAll(/\s+/g, ' ')).toContain(`run \`strandline ${command} --pipeline orders\``);
+    await this.each((pipeline) =>
+      expect(pipeline.start()).rejects.toMatchObject({ code: 'PIPELINE_IDENTITY' }),
+    );
     expect(await this.stored()).toEqual(before);
-    await confirm();
-    const prefix = `/${this.#place.database}.`;
-    const isFormer = ([name]: [string, unknown]): boolean => !this.hasReturned || !name.includes(prefix);
-    expect(await this.stored()).toMatchObject(Object.fromEntries(Object.entries(before).filter(isFormer)));
-    await this.each(async (pipeline) => {
-      expect(await pipeline.offset.show()).not.toHaveProperty('former');
-    });
+    return before;
   }
 
-  /** The database has a name that it has had before. */
-  hasReturned = false;
+  /** Confirms the move, which keeps the names of the offsets. */
+  async expectMove(failover = false): Promise<void> {
+    const before = await this.expectQuestion(failover ? 'verify --repair --failover' : undefined);
+    await this.each((pipeline) => pipeline.repair({ failover, review: () => undefined }));
+    expect(Object.keys(await this.stored()).sort()).toEqual(Object.keys(before).sort());
+  }
 }
 
 describe('on Postgres', { timeout: 300_000 }, () => {
@@ -247,8 +240,7 @@ describe('on Postgres', { timeout: 300_000 }, () => {
     expect(shop.replayed).toEqual(['a2']);
 
     await runSql(server.url, 'alter database store rename to shop');
-    shop.at(server).hasReturned = true;
-    await shop.expectMove();
+    await shop.at(server).expectMove();
     await shop.finish();
   });
 
@@ -314,9 +306,9 @@ describe('on Postgres', { timeout: 300_000 }, () => {
     const shop = await new Shop('postgres').at(production).create();
     await shop.fill();
     await dumpPostgres('18', 'shop', production.url, staging.url);
-    await shop.at(staging).expectMove(async () => {
-      expect(await shop.setup('--reset', '--yes')).toMatchObject({ code: 0 });
-    });
+    const before = await shop.at(staging).expectQuestion();
+    expect(await shop.setup('--reset', '--yes')).toMatchObject({ code: 0 });
+    expect(await shop.stored()).toEqual(before);
     await shop.expectHandled([]);
     await shop.write('held2');
     await shop.expectHandled(['held2'], async (pipeline) => {
@@ -342,7 +334,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
     await restore(first, second, 'shop');
     await shop.at(second).setup();
     const { stdout } = await shop.ask('status', '--json', '--pipeline', 'orders');
-    expect(stdout).toContain('this database may have replaced another database (orders/shop.');
+    expect(stdout).toContain('may have replaced the one whose offset is orders/shop.');
     await restore(first, second, 'strandline_shop');
     await shop.expectMove();
     await shop.finish('b2');
@@ -386,9 +378,13 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
     await shop.finish('b2');
   });
 
-  test('a new container on the same volume repeats nothing, and needs no command', async () => {
+  test.each([
+    ['the same', 'needs no command'],
+    ['another', 'takes one command'],
+  ])('a new container on the same volume at %s address repeats nothing, and %s', async (which) => {
     const [first, second] = await Promise.all([start({ 'server-id': '1' }), start({ 'server-id': '1' })]);
-    const shop = await new Shop(kind).at(first).create();
+    const address = await started(TcpProxy.start(first.url));
+    const shop = await new Shop(kind).at(address).create();
     await shop.fill();
     const password = new URL(second.url).password;
     await runSql(first.url, 'set sql_log_bin = 0', `alter user root@'%' identified by '${password}'`);
@@ -398,9 +394,11 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
     // Unlike `cpSync`, it keeps the files' owner.
     execFileSync('cp', ['-a', `${from}/.`, to]);
     await second.start();
-    await shop.at(second).write('a3');
-    // MySQL keeps its server_uuid in the volume.
-    await (kind === 'mysql' ? shop.expectHandled(['a3']) : shop.expectMove(() => shop.expectHandled(['a3'])));
+    address.redirect(second.url);
+    const { host } = new URL(which === 'another' ? second.url : address.url);
+    await shop.at({ url: Object.assign(new URL(second.url), { host }).href }).write('a3');
+    if (which === 'another') await shop.expectMove(true);
+    await shop.expectHandled(['a3']);
     await shop.finish();
   });
 });

@@ -7,9 +7,11 @@ import {
 } from '@strandline/servers';
 import { testMysqlDatabase, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
 import { createConnection } from 'mysql2/promise';
+import { deadLetters } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { outboxDatabase, purgeAll } from '../shared/mysql-database.js';
 import { failureOf, Follower, insert, insertMany, numbered, refusal } from '../shared/mysql-follower.js';
+import { recordAddress } from '../shared/recorded-address.js';
 
 const servers = mysqlServersOfRun();
 
@@ -40,6 +42,7 @@ describe.each(servers)('%s', (name) => {
     const session = await createConnection(url);
     await insert(session, 'on the new one');
     await session.end();
+    await recordAddress(deadLetters({ mysql: { url }, schema: `strandline_${db.name}` }), 'follower', url);
     const second = await Follower.start(url, { storage: first.storage });
     await second.untilEvents(2);
     await second.stop();
