@@ -186,8 +186,8 @@ export class OffsetClaim {
     const { source, deadLetters, partition } = this.#config;
     const lettersWait = deadLetters !== undefined && partition === undefined ? 'yes' : undefined;
     const ownerAddress = databaseOf(source)?.address;
-    const fencedAddress = fenceOf(formerAddresses(offset?.identity ?? {}), ownerAddress);
-    const owner = { ownerAddress, ownerServer: this.#ownerServer, fencedAddress };
+    const fence = fenceOf(formerAddresses(offset?.identity ?? {}), ownerAddress);
+    const owner = { ownerAddress, ownerServer: this.#ownerServer, ...fence };
     return { ...ownersOf(offset?.identity), lettersWait, ...owner };
   }
 

@@ -62,7 +62,10 @@ async function withRecord(
   const checkpoint = stored.owner?.checkpoint ?? null;
   // Commands on the SQL store work while the offset store is down. A start looks at the offset again when it claims it.
   const offset = await lastOffset(around.offsets, joinName(around.name, scope)).catch(unlessFailed);
-  const record = stored.record ?? derive(here, checkpoint, offset);
+  const known = stored.record ?? derive(here, checkpoint, offset);
+  // A disk copy may predate the first start that has recorded an address. The offset then has it.
+  const record =
+    known.addresses === null && offset !== null ? { ...placeOf(offset), seed: known.seed } : known;
   const found = { here, stored, record, scope };
   const { ownerAddress = here.address, ownerServer } = recordsOf(offset?.identity ?? {});
   // An owner of 0.7.0 keeps the running server only in the offset.
@@ -128,7 +131,12 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   const record = recordBeforeStart(stored, here);
   const isNew = { here, stored, record, scope: null, doubt: null, isElsewhere: false };
   if (stored.record !== null && (await fitOf(here, stored.record)) !== 'fits')
-    return { ...isNew, record: stored.record, doubt: ask.setUpElsewhere(around, here, stored.record) };
+    return {
+      ...isNew,
+      record: stored.record,
+      isElsewhere: true,
+      doubt: ask.setUpElsewhere(around, here, stored.record),
+    };
   if (await hasOtherStore(around)) return { ...isNew, doubt: ask.otherStore(around) };
 
   const isDeclared = stored.setUp?.wasReset === true;
@@ -145,7 +153,10 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   const { foreignTable } = around.database.settings();
   if (foreignTable !== undefined && (await here.hasOwnOutbox?.()) === true)
     return { ...isNew, doubt: ask.otherOutbox(foreignTable) };
-  const unexplained = own.filter(({ savedAt }) => savedAt < (record.checkedAt ?? Infinity));
+  // This may be a disk copy from before the first start, so an offset of the same cluster counts whenever it was saved.
+  const unexplained = own.filter(
+    ({ fit, savedAt }) => fit === 'other server' || savedAt < (record.checkedAt ?? Infinity),
+  );
   const candidate = unexplained.find(
     ({ fit, identity }) =>
       fit === 'other server' ||
@@ -153,11 +164,18 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
       (fit === 'other database' && databaseIn(identity) === databaseIn(here.seed.identity)),
   );
   if (candidate !== undefined)
-    return { ...isNew, candidate, doubt: ask.lostOrRecreated(around, here, candidate, candidate.fit) };
+    // Without id lists the offset's name has no random part, so a reset would find the candidate under it.
+    return {
+      ...isNew,
+      candidate,
+      isElsewhere: !records.canStore,
+      doubt: ask.lostOrRecreated(around, here, candidate, candidate.fit),
+    };
   if (!records.canStore) return isNew;
   if (
     !isDeclared &&
     stored.record === null &&
+    !own.some(({ scope }) => scope === PLAIN) &&
     (await here.showsStart?.(name).catch(unlessTransient)) === true
   )
     return { ...isNew, scope: PLAIN, doubt: records.isBuiltIn ? ask.notSetUp(around) : null };

@@ -1,7 +1,7 @@
 import { compareIdentities, parseIdentity, type Offset, type SourceIdentity } from '@strandline/core';
 import { isSameLog } from '../checkpoint/log-relation.js';
 import { fenceOf, formerAddresses } from '../support/fence.js';
-import { decodeProgress, isOfReplay, recordsOf, withRecords } from '../support/progress.js';
+import { decodeProgress, isOfReplay, ownersOf, recordsOf, withRecords } from '../support/progress.js';
 import type { Decision } from './decide.js';
 import { databaseIn, placeOf } from './place.js';
 import { joinName, splitName } from './scope.js';
@@ -39,7 +39,7 @@ async function assign(
     return withRecords(identity, {
       ownerAddress: here.address,
       ownerServer: here.runningServer,
-      fencedAddress: fenceOf(former, here.address),
+      ...fenceOf(former, here.address),
       fencedServer: ownerServer === here.runningServer ? fencedServer : ownerServer,
     });
   };
@@ -71,8 +71,7 @@ async function goBack({ offsets }: Surroundings, { here, stored }: Decision, nam
     recordsOf(before.identity).checkpoint === checkpoint.id &&
     (await here.relate(placeOf(before).seed)) === 'same';
   const { identity, watermark, completed } = holds ? before : { ...checkpoint, completed: [] };
-  const { ownerAddress, ownerServer, fencedAddress } = recordsOf(saved.identity);
-  const records = { checkpoint: checkpoint.id, ownerAddress, ownerServer, fencedAddress };
+  const records = { ...ownersOf(saved.identity), checkpoint: checkpoint.id };
   const back = { identity: withRecords(identity, records), watermark, completed };
   // A process there may still be saving it.
   for (let read: Offset | null = saved; (await offsets.replace(name, read, back)) === 'changed';)

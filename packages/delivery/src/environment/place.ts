@@ -22,7 +22,7 @@ export interface Here extends IdentifiedDatabase {
   readonly address: string;
 }
 
-/** `other cluster` is a database of the same name. */
+/** `other cluster` is a database of the same name, or on MySQL one whose tables were moved here. */
 export type Fit = 'fits' | 'other server' | 'other cluster' | 'other database';
 
 /** The place that an offset or a checkpoint shows. Releases before 0.7.0 saved no address. */
@@ -37,8 +37,8 @@ export function placeOf({ identity, watermark }: OffsetSeed): Place {
 
 export async function fitOf(here: Here, place: Place): Promise<Fit> {
   const relation = await here.relate(place.seed);
-  if (relation === 'other' || hasOtherUrl(here, place)) return 'other database';
   if (relation === 'former') return 'other cluster';
+  if (relation === 'other' || hasOtherUrl(here, place)) return 'other database';
   return isReached(here, place) ? 'fits' : 'other server';
 }
 

@@ -37,11 +37,9 @@ function placeText({ seed, addresses }: Place): string {
   return `the database ${recordsOf(seed.identity).urlDatabase || (databaseIn(seed.identity) ?? '')}${at}`;
 }
 
-function hereText({ seed, address }: Here, fit: Fit): string {
-  const which = { 'other server': ', on another server', 'other cluster': ', in another cluster' }[
-    fit as string
-  ];
-  return `This config leads to ${placeText({ seed, addresses: [address], server: null })}${which ?? ''}.`;
+function hereText({ seed, address }: Here, fit?: Fit): string {
+  const which = fit === 'other server' ? 'on another server' : 'which is another one';
+  return `This config leads to ${placeText({ seed, addresses: [address], server: null })}, ${which}.`;
 }
 
 /** A reset deletes the pipeline's rows in the SQL store, which must not be the original's. */
@@ -83,7 +81,7 @@ export function movedAway(around: Surroundings, offset: SourceIdentity): Doubt {
 export function setUpElsewhere(around: Surroundings, here: Here, record: Place): Doubt {
   return doubt(
     'unknown',
-    `The pipeline ${around.name} was set up in ${placeText(record)}, and has not run. ${hereText(here, 'other cluster')}`,
+    `The pipeline ${around.name} was set up in ${placeText(record)}, and has not run. ${hereText(here)}`,
     question(
       'Are the rows since that set-up to be delivered here?',
       [
@@ -154,8 +152,9 @@ export function lostOrRecreated(around: Surroundings, here: Here, offset: FoundO
     question(
       'Was the SQL store lost, or the database recreated?',
       [MOVED_HERE, hasStore ? bringStoreAlong(around, offset.identity) : DECLARE],
-      NEW_ENVIRONMENT,
-      [COPY, resetting(name)],
+      ...(around.records.canStore
+        ? [NEW_ENVIRONMENT, [COPY, resetting(name)] as const]
+        : [[COPY, 'give it its own keyPrefix or directory for the offsets.'] as const]),
       ...(hasStore
         ? [["it is the pipeline's database, and the store is lost for good", DECLARE] as const]
         : []),

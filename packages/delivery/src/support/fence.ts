@@ -1,16 +1,19 @@
 import type { SourceIdentity } from '@strandline/core';
-import { recordsOf } from './progress.js';
+import { recordsOf, type Records } from './progress.js';
 
 /** Separates the former addresses in an offset. An address can contain commas and spaces. */
 const BETWEEN = '\n';
 
+/** The latest last. */
 export function formerAddresses(offset: SourceIdentity): string[] {
-  return recordsOf(offset).fencedAddress?.split(BETWEEN) ?? [];
+  const { formerAddresses: earlier, fencedAddress } = recordsOf(offset);
+  return [earlier?.split(BETWEEN) ?? [], fencedAddress ?? []].flat();
 }
 
-/** The record `fencedAddress` for these addresses, without the one that the pipeline has now. */
-export function fenceOf(former: readonly string[], present: string | undefined): string | undefined {
-  return [...new Set(former)].filter((one) => one !== present).join(BETWEEN) || undefined;
+/** The records for these addresses, without the one that the pipeline has now. A process of 0.7.0 knows only that of the last. */
+export function fenceOf(former: readonly string[], present: string | undefined): Records {
+  const [fencedAddress, ...earlier] = new Set(former.filter((one) => one !== present).toReversed());
+  return { fencedAddress, formerAddresses: earlier.toReversed().join(BETWEEN) || undefined };
 }
 
 /**

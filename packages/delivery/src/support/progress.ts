@@ -38,9 +38,11 @@ export interface Records {
   readonly ownerAddress?: string | undefined;
   /** The running server behind that address. It can be absent until the owner's first commits. */
   readonly ownerServer?: string | undefined;
-  /** The addresses that confirmed moves have fenced, and the server of the last one. See `fence.ts`. */
+  /** Those of the owner that the last confirmed move has fenced. See `fence.ts`. */
   readonly fencedAddress?: string | undefined;
   readonly fencedServer?: string | undefined;
+  /** All further addresses that moves have fenced. */
+  readonly formerAddresses?: string | undefined;
 }
 
 export interface Ahead {
@@ -80,6 +82,7 @@ const FIELDS: readonly string[] = [
   'ownerServer',
   'fencedAddress',
   'fencedServer',
+  'formerAddresses',
   SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
@@ -124,12 +127,14 @@ export function fieldsOf({
   ownerServer,
   fencedAddress,
   fencedServer,
+  formerAddresses,
 }: Records): SourceIdentity {
   return {
     ...(ownerAddress !== undefined && { ownerAddress }),
     ...(ownerServer !== undefined && { ownerServer }),
     ...(fencedAddress !== undefined && { fencedAddress }),
     ...(fencedServer !== undefined && { fencedServer }),
+    ...(formerAddresses !== undefined && { formerAddresses }),
     ...(lettersWait !== undefined && { lettersWait }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
@@ -142,14 +147,17 @@ export function fieldsOf({
 
 /** The records about the owners, which outlast every change of the positions. */
 export function ownersOf(identity: SourceIdentity = {}): Records {
-  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer } = identity;
-  return { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer };
+  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses } = identity;
+  return { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses };
 }
 
 /** The identity that an owner saves: the log's present one with these records, and the others that its claim has recorded. */
 export function ownerIdentity(stream: SourceStream, records: Records): SourceIdentity {
-  const { urlDatabase, lettersWait, ownerAddress, fencedAddress, fencedServer } = stream.offset.identity;
-  const claimed = { urlDatabase, lettersWait, ownerAddress, fencedAddress, fencedServer };
+  const { identity } = stream.offset;
+  const { ownerServer: _server, ...claimed } = {
+    ...ownersOf(identity),
+    urlDatabase: identity['urlDatabase'],
+  };
   return { ...stream.identity, ...fieldsOf({ ...records, ...claimed }) };
 }
 

@@ -1,4 +1,13 @@
-import { databaseOf, gapWaysOf, makePasteable, StrandlineError, warning } from '@strandline/core';
+import {
+  advise,
+  databaseOf,
+  gapWaysOf,
+  makePasteable,
+  movedOrCopied,
+  strandline,
+  StrandlineError,
+  warning,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   inOperation,
@@ -44,6 +53,7 @@ import { withAdvice, withPasteable, withRepairAdvice } from './verify-advice.js'
 const REPORTS_EXPIRE_WITHIN = 15_000;
 const POLL = 250;
 
+const DECLARE_MOVE = advise`run ${strandline('verify', '--repair', '--failover')}, which records the move without a comparison.`;
 const MOVE_RISK = 'The repair moves the pipeline here, and stops it there.';
 
 type Approval = Pick<Parameters<PlanRequest['approve']>[0], 'report' | 'orderProblem'>;
@@ -98,7 +108,16 @@ export class VerifyOperations {
   async #failOver(options: RepairOptions): Promise<RepairReport> {
     const { name: pipeline, source, offsets, log } = this.#context;
     const request = { pipeline, signal: this.#signalOf(options.signal), log };
-    if ((await this.#config.environment?.move()) === true)
+    const { environment } = this.#config;
+    // No failover leads to another database, so the repair confirms that move after its comparison, if it can make one.
+    if ((await environment?.look())?.doubt?.kind === 'moved') {
+      const report = await this.#repair(options).catch((error: unknown) => {
+        if (error instanceof StrandlineError && error.code === 'VERIFY_UNAVAILABLE') return null;
+        throw error;
+      });
+      if (report !== null) return report;
+    }
+    if ((await environment?.move()) === true)
       log.warn({}, 'Declared a failover. The former owner is fenced.');
     const former = await activeReports(offsets, pipeline);
     // The reports of the former owner were replicated to this server, and have yet to expire.
@@ -312,8 +331,14 @@ async function withStartRemedy(
   if (isRefusedLogin(code) && isRefusedLogin(refusal.code))
     return Object.assign(setRemedy(error as StrandlineError, refusal), { causeCode: refusal.code });
   if (!isUnavailable) return error;
-  return new PipelineError(code, `${problemOf(error)} ${problemOf(refusal)}`, refusal, {
-    cause: refusal,
-    causeCode: refusal.causeCode ?? refusal.code,
-  });
+  const isMove = (await config.environment?.look())?.doubt?.kind === 'moved';
+  return new PipelineError(
+    code,
+    `${problemOf(error)} ${problemOf(refusal)}`,
+    isMove ? movedOrCopied(config.name, DECLARE_MOVE) : refusal,
+    {
+      cause: refusal,
+      causeCode: refusal.causeCode ?? refusal.code,
+    },
+  );
 }

@@ -99,7 +99,9 @@ export async function recordSetup(
   let ledger = await read();
   const earlier = lineIn(ledger);
   const found = foundNow(stamps, isNew || earlier?.found?.isNew === true);
-  const isKept = earlier !== null && (!(wasEmpty || isSnapshot) || earlier.offset !== undefined);
+  const isPlanned =
+    earlier?.offset !== undefined && !(isSnapshot && unseenTables(earlier, database).length > 0);
+  const isKept = earlier !== null && (!(wasEmpty || isSnapshot) || isPlanned);
   if (!isKept && isSnapshot) {
     // This line lists no row, and holds for any table. Only in an empty outbox does it also show that the environment is new.
     const note = ledger.get(SET_UP);
