@@ -117,6 +117,7 @@ export type {
   ReplayRun,
   RetryAfterOptions,
 } from './handler/handler-context.js';
+export type { HandlerEnvironment, RemovalScope } from './handler/handler-environment.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler/handler-parts.js';
 export type {
   DiscardedEvent,
@@ -277,6 +278,7 @@ export {
   type InboxAccess,
   type InboxAnswer,
   type InboxCoverage,
+  type InboxOwner,
   type InboxRequest,
 } from './handler/inbox-access.js';
 export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './handler/inbox-needs.js';

@@ -92,6 +92,7 @@ export {
   type AnyHandler,
 } from './engine/handlers.js';
 export { idempotencyKey } from './engine/idempotency-key.js';
+export { findInboxRefusal } from './engine/inbox-refusal.js';
 export { reportsLostEffects } from './engine/lost-effects.js';
 export type { Erased } from './engine/session-context.js';
 export type { Rebuilt, Recorder, Recording } from './engine/recorder.js';

@@ -12,6 +12,7 @@ import { asFormerRun, unlessVoid } from './replay/former-runs.js';
 import { apartFrom, type ReplayHost } from './replay/holds/hold-store.js';
 import { noteOf, type HoldNote } from './replay/request/hold-note.js';
 import { LiveHold } from './replay/holds/live-hold.js';
+import { refuseForeignInbox } from './replay/inbox/foreign-inbox.js';
 import { InboxReplay } from './replay/inbox/inbox-replay.js';
 import { HandledKeys } from './replay/work/handled-keys.js';
 import type { OpenWork } from './replay/work/open-work.js';
@@ -210,6 +211,7 @@ export class Replays {
     const terms = await termsOf(meant, this.#config, unfinished !== null);
     const request = underPlan(meant, terms);
     if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
+    await refuseForeignInbox(this.#config, request);
     const replay = {
       config: this.#configFor(request, log, ended),
       live: this.#live,

@@ -222,7 +222,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
         onTestFinished(() => pipeline.stop());
         return pipeline;
       };
-      const records = async () => (await runSql(admin, 'select 1 from strandline_inbox')).length;
+      const records = async () =>
+        (await runSql(admin, "select 1 from strandline_inbox where inbox = 'totals'")).length;
       await setup([define('orders'), define('mail')], { url: admin });
       await server.pay('inbox', 1);
       for (const name of ['orders', 'mail']) {

@@ -143,7 +143,10 @@ describe('destroy', () => {
       expect.stringMatching(/^removed dead letters, history and state /),
       expect.stringMatching(/^removed pipeline /),
     ]);
-    expect((await db.pool.query('select distinct inbox from strandline_inbox')).rows).toEqual([{ inbox: b }]);
+    expect((await db.pool.query('select distinct inbox from strandline_inbox order by 1')).rows).toEqual([
+      { inbox: b },
+      { inbox: `${b}:environment` },
+    ]);
     await db.pool.query('drop table outbox');
     expect(await destroyed(() => define(b))).toContain('removed publication both');
     expect(

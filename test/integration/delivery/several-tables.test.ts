@@ -87,7 +87,8 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await stage.start({ outbox }, { handle });
     await stage.untilHandled('1');
     await stage.untilHandled('b:1');
-    expect(keys.get('1')).toBe(`${name}/${stage.table('a')}/1`);
+    const [, environment = ''] = keys.get('2')?.split('/') ?? [];
+    expect(keys.get('1')).toBe(`${name}/${environment}/${stage.table('a')}/1`);
     expect(keys.get(`${stage.table('b')}:1`)).not.toBe(keys.get('1'));
   });
 

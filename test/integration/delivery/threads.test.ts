@@ -38,7 +38,8 @@ describe('handlers run in threads', () => {
 
     const lineOf = (message: string): object | undefined =>
       shop.log.lines.find((line) => line.message === message)?.fields;
-    const idempotencyKey = `threads/public.outbox/${id}`;
+    const { idempotencyKey } = lineOf('told') as { idempotencyKey: string };
+    expect(idempotencyKey).toMatch(new RegExp(`^threads/[0-9a-f]{12}/public.outbox/${id}$`));
     expect(lineOf('told')).toMatchObject({
       ...{ pipeline: 'threads', replay: false, attempt: 1, idempotencyKey, same: idempotencyKey },
       ...told,

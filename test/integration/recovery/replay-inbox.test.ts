@@ -159,7 +159,8 @@ test.each(sourceKinds)(
       onReplayStart: ({ isLive }) => (isLive ? database.run('delete from counters') : undefined),
     });
     const insert = (): Promise<string[]> => outbox.insert([{ key: 'a' }, { key: 'a' }, { key: 'a' }]);
-    const liveRecords = async (): Promise<unknown[]> => database.run('select event from strandline_inbox');
+    const liveRecords = async (): Promise<unknown[]> =>
+      database.run("select event from strandline_inbox where inbox = 'orders'");
     await insert();
     await waitUntil('the events are applied', async () => (await database.counter('a')) === 3);
     const ofLive = await liveRecords();

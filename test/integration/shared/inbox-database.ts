@@ -86,7 +86,8 @@ export abstract class InboxDatabase implements AsyncDisposable {
     return Number(row?.['n'] ?? 0);
   }
 
-  async records(table = 'strandline_inbox'): Promise<number> {
+  /** By default without the claims of environments. */
+  async records(table = "strandline_inbox WHERE inbox NOT LIKE '%:environment'"): Promise<number> {
     const [row] = await this.run(`SELECT COUNT(*) AS n FROM ${table}`);
     return Number(row?.['n']);
   }

@@ -9,7 +9,8 @@ export type { SetupOptions, SetupReport } from './report.js';
  * stop a pipeline afterwards unless you start it.
  *
  * Throws a `SETUP_` error. If a step needs another user or a restart, it resolves with `complete: false`. It also does
- * if it cannot draw the starting line. It asks the offset store only if the outbox has rows.
+ * if it cannot draw the starting line, or an inbox leads to another environment's database. It asks the offset store only if the
+ * outbox has rows, or an inbox is in another database.
  */
 export async function setup(
   pipelines: Pipeline | readonly Pipeline[],
@@ -18,6 +19,7 @@ export async function setup(
   const { Setup } = await import('./setup.js');
   const opened = await Setup.open([pipelines].flat(), options.url);
   const { complete, steps, notes } = await opened.apply(options);
+  await opened.checkInboxes();
   const refusals = [...opened.refusals.values()];
   return {
     complete: complete && refusals.length === 0,

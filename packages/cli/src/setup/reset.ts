@@ -6,7 +6,7 @@ import {
   type Step,
   type Survey,
 } from '@strandline/source-kit/setup';
-import { backquoteTable, quoteTable } from '@strandline/sql';
+import { OWN_SCHEMA, ownDatabaseOf } from '@strandline/sql';
 import type { Configured } from '../init/configured.js';
 
 interface ResetRequest {
@@ -23,19 +23,23 @@ interface ResetRequest {
 /** Discards what one pipeline has stored for this database. Returns sentences that say what was removed, and what was kept. */
 export async function resetPipeline(
   one: Configured,
-  { name, storeSchema = null }: Choice,
+  { name }: Choice,
   { admin, server, survey, keepsInbox, names, run }: ResetRequest,
 ): Promise<string[]> {
   const items = await one.reset(keepsInbox, names);
   const denied = items.flatMap((item) => (item.outcome === 'denied' ? (item.statement ?? []) : []));
   await run(denied.map((text) => statement(text, "The pipeline's role may not remove this.")));
-  // An inbox inside a wrapper or a thread is not found. Its records would hide new rows that have the ids of old ones.
-  const inbox = { schema: storeSchema ?? survey.schema, name: 'strandline_inbox' };
-  const table = (admin.protocol === 'postgres' ? quoteTable : backquoteTable)(inbox);
-  if (!(await server.isEmpty([inbox]).catch(() => true)))
-    await run([
-      statement(`delete from ${table} where inbox = '${name}';`, 'These records are of the former rows.'),
-    ]);
+  // An inbox inside a wrapper is not found. Its records would hide new rows that have the ids of old ones, and a copied claim would
+  // stop the pipeline. These are the places of its table by default.
+  const { inboxReset } = await import('@strandline/handlers/inbox');
+  const own = admin.protocol === 'postgres' ? OWN_SCHEMA : ownDatabaseOf(survey.database);
+  for (const schema of new Set([own, survey.schema])) {
+    const table = { schema, name: 'strandline_inbox' };
+    if (!(await server.isEmpty([table]).catch(() => true)))
+      await run([
+        statement(inboxReset(admin.protocol, table, name), 'These records are of the former rows.'),
+      ]);
+  }
   const removed = items.filter(({ outcome }) => outcome !== 'kept').map((item) => item.name);
   return [
     `The pipeline ${name} was reset. Removed: ${removed.join('; ') || 'nothing'}.`,

@@ -75,6 +75,7 @@ export class Setup {
   /** By text, because the plans of two pipelines can have the same manual step. */
   readonly #steps = new Map<string, SetupReport['steps'][number]>();
   readonly #outboxes = new Set<string>();
+  readonly #withInboxElsewhere = new Set<Configured>();
   #isComplete = true;
 
   /**
@@ -183,6 +184,14 @@ export class Setup {
     }
     await this.#begin(answers, knowsLogin, wasReset);
     return this.report;
+  }
+
+  /** Adds to `refusals` for an inbox that leads to another environment's database. The command has the checks of `doctor` instead. */
+  async checkInboxes(): Promise<void> {
+    for (const one of this.#withInboxElsewhere) {
+      const refusal = this.refusals.has(one.name) ? null : await one.inboxRefusal?.();
+      if (refusal) this.refusals.set(one.name, refusal);
+    }
   }
 
   /** The statements for a migration. It changes nothing. */
@@ -383,10 +392,12 @@ export class Setup {
     const { name } = one.options;
     try {
       const inboxes = await one.inboxNeeds();
-      if (inboxes.some(({ place }) => place !== this.#target.place))
+      if (inboxes.some(({ place }) => place !== this.#target.place)) {
+        this.#withInboxElsewhere.add(one);
         this.#notes.push(
-          `An inbox of ${name} connects to another database, and was left as it is. If that is not intended, give the application's URL this database too.`,
+          `An inbox of ${name} connects to another database, and was not set up. If that is not intended, give the application's URL this database too.`,
         );
+      }
       return inboxes;
     } catch (error) {
       this.#isComplete = false;

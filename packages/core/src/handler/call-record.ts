@@ -1,5 +1,6 @@
 import type { OutboxEvent } from '../events/event.js';
 import type { HandlerContext, RetryAfterOptions } from './handler-context.js';
+import type { HandlerEnvironment } from './handler-environment.js';
 import type { Mistake } from './mistake.js';
 import type { ReplayNotes } from './replay-notes.js';
 import type { SharedCall, Sharing } from './sharing.js';
@@ -29,6 +30,8 @@ export interface CallRecord {
   readonly storeServers?: string | null;
   /** The live pipeline's name, also in a replay. */
   readonly eventsOf?: string;
+  /** That pipeline's environment. Undefined for a source without environments, such as Kafka, and in `testPipeline`. */
+  readonly environment?: HandlerEnvironment | undefined;
   /** This is a replay to the live handler, and no rebuild, so an inbox uses the records of `eventsOf`. */
   readonly usesLiveRecords?: boolean;
   /** The pipeline has the option `groups`. */

@@ -1,6 +1,7 @@
 import type { Finding } from '../findings/finding.js';
 import type { Logger } from '../ports/logger.js';
 import type { PipelineResource } from '../ports/source/resources.js';
+import type { RemovalScope } from './handler-environment.js';
 
 /** The argument of `HandlerParts.open` and `HandlerParts.diagnose`. */
 export interface HandlerDiagnosisRequest {
@@ -25,8 +26,8 @@ export interface HandlerParts {
    * Checks the handler's dependencies, such as a service or a table. Changes nothing and delivers nothing.
    */
   diagnose?(request: HandlerDiagnosisRequest): Promise<readonly Finding[]>;
-  /** Lists what the handler has stored for these pipeline and replay names, for `destroy`. */
-  resources?(pipelines: readonly string[]): Promise<readonly PipelineResource[]>;
+  /** Lists what the handler has stored for these pipeline and replay names, for `destroy`. A wrapper must pass on both arguments. */
+  resources?(pipelines: readonly string[], scope?: RemovalScope): Promise<readonly PipelineResource[]>;
   /** Closes connections. Called after the last handler call has ended. Idempotent. */
   close?(): Promise<void>;
 }

@@ -1,4 +1,5 @@
 import type { OutboxEvent } from '../events/event.js';
+import type { HandlerEnvironment } from './handler-environment.js';
 import { getOwnMark, setOwnMark } from './own-mark.js';
 
 /*
@@ -17,6 +18,14 @@ export interface InboxRequest {
   readonly live: string | null;
   /** A release up to 0.7.0 has run the pipeline, with options that nothing has recorded. */
   readonly hasEarlierRelease?: boolean;
+  /** The pipeline whose events are replayed, if it has an environment. */
+  readonly owner?: InboxOwner | undefined;
+}
+
+export interface InboxOwner {
+  readonly pipeline: string;
+  /** Null if the pipeline has none yet. */
+  readonly environment: HandlerEnvironment | null;
 }
 
 /** Whether all, some or none of the events that a handler handles reach an inbox with lasting records. */
@@ -45,6 +54,8 @@ export interface InboxAccess {
   ): Promise<readonly InboxAnswer[]>;
   /** Keeps the records for this replay until a time, in Unix milliseconds. Null lets them expire again. */
   suspendExpiry(request: InboxRequest & { readonly until: number | null }): Promise<void>;
+  /** The text of the `INBOX_ENVIRONMENT` that the first event would meet, or null. Changes nothing. */
+  refusal?(owner: InboxOwner): Promise<{ readonly problem: string; readonly remedy: string } | null>;
 }
 
 /**

@@ -226,9 +226,11 @@ export class Dispatcher {
   /** Every call ends here, whether it was synchronous or not. */
   #settle(strand: Strand, batch: Batch | null, ctx: CallContext, value: unknown, threw: boolean): void {
     ctx.hasEnded = true;
-    if (endsSession(this.#context, ctx, threw ? value : undefined))
+    if (endsSession(this.#context, ctx, threw ? value : undefined)) {
+      // A drain that has another cause would make the same call again.
+      this.stopTaking();
       this.#apply(strand, batch, ctx, NOT_CALLED, false);
-    else this.#apply(strand, batch, ctx, value, threw);
+    } else this.#apply(strand, batch, ctx, value, threw);
     this.#context.signals.settled();
   }
 

@@ -7,6 +7,7 @@ import {
   type CallRecord,
   type Duration,
   type HandlerContext,
+  type HandlerEnvironment,
   type Logger,
   type OutboxEvent,
   type ReplayNotes,
@@ -59,6 +60,8 @@ export interface HandlerScope {
   readonly pipeline: string;
   /** The pipeline whose events these are. It differs from `pipeline` in a replay. */
   readonly eventsOf: string;
+  /** Set before the session's first call. */
+  environment?: HandlerEnvironment | undefined;
   readonly sessionId?: string | undefined;
   /** Replaces what the two names say. */
   readonly replay?: boolean | undefined;
@@ -98,6 +101,7 @@ export function handlerScope(
   return {
     pipeline: name,
     eventsOf,
+    environment: undefined,
     sessionId: randomUUID(),
     replayRun,
     replayNotes,
@@ -220,6 +224,10 @@ export class CallContext implements HandlerContext, CallRecord {
     return this.#scope.eventsOf;
   }
 
+  get environment(): HandlerEnvironment | undefined {
+    return this.#scope.environment;
+  }
+
   get sessionId(): string | undefined {
     return this.#scope.sessionId;
   }
@@ -274,7 +282,7 @@ export class CallContext implements HandlerContext, CallRecord {
   }
 
   idempotencyKeyOf(event: OutboxEvent): string {
-    return idempotencyKey(this.#scope.eventsOf, event);
+    return idempotencyKey(this.#scope.eventsOf, event, this.#scope.environment?.keyPart);
   }
 
   get log(): Logger {

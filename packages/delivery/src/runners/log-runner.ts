@@ -1,6 +1,7 @@
 import {
   OwnershipLostError,
   StrandlineError,
+  type HandlerEnvironment,
   type OpenRequest,
   type PipelineOffsets,
   type SourceStream,
@@ -35,7 +36,10 @@ import type { Runner, RunnerOptions } from './runner.js';
 /** Milliseconds. */
 const MAX_REOPEN_DELAY = 10_000;
 
-type Acquired = Ownership & { readonly background: Background };
+type Acquired = Ownership & {
+  readonly background: Background;
+  readonly environment: HandlerEnvironment | undefined;
+};
 
 interface LogRunnerOptions extends RunnerOptions {
   /** For a partition: the pipeline's lifecycle, and the limits shared with the other partitions. */
@@ -197,7 +201,8 @@ export class LogRunner implements Runner {
         log,
       });
       await recovery.claimed(stream, background);
-      return { ...ownership, background, storeServers: await this.#storeServers.look() };
+      const environment = config.environment && (await config.environment.identity());
+      return { ...ownership, background, environment, storeServers: await this.#storeServers.look() };
     } catch (error) {
       await background.stop();
       await stream.close();
@@ -265,7 +270,7 @@ export class LogRunner implements Runner {
     if (lifecycle.signal.aborted) session.shutdown.stop();
     let how: 'taken' | 'given-up' = 'given-up';
     try {
-      await session.run();
+      await session.run(ownership.environment);
     } catch (error) {
       if (error instanceof OwnershipLostError) how = 'taken';
       else if (!isTransient(error) && !(await this.#recovery.reopensAfter(error, session))) throw error;

@@ -2,6 +2,7 @@ import {
   NO_CONTROLS,
   type Controls,
   type Executor,
+  type HandlerEnvironment,
   type Position,
   type SourceStream,
   type Strand,
@@ -73,6 +74,7 @@ export class Session implements SessionView {
   /** Where both stores would resume. */
   confirmed: Position;
   readonly #checkpointer: Checkpointer | null;
+  readonly #scope: SessionContext['scope'];
 
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
     const { background, onReplayHold } = options;
@@ -90,6 +92,7 @@ export class Session implements SessionView {
         },
       },
     );
+    this.#scope = context.scope;
     this.stream = context.stream;
     this.confirmed = context.stream.offset.watermark;
     this.executor = context.executor;
@@ -145,8 +148,12 @@ export class Session implements SessionView {
     this.shutdown = new Shutdown(context, this, background);
   }
 
-  /** Reads and admits until the session ends, then drains. Rejects with the error that ended it. */
-  run(): Promise<void> {
+  /**
+   * Reads and admits until the session ends, then drains. Rejects with the error that ended it.
+   * @param environment required if the config has one
+   */
+  run(environment?: HandlerEnvironment): Promise<void> {
+    this.#scope.environment = environment;
     return this.shutdown.after(() => {
       this.committer.start();
       this.deadLetters?.start();

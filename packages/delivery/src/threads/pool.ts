@@ -12,7 +12,8 @@ import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../config
 import { emit } from '../telemetry/channels.js';
 import { ThreadCall, suspectFingerprints, type ThreadCallContext } from './call.js';
 import { diagnoseThreads } from './diagnose.js';
-import { askingThread, type InboxQuestion } from './inbox-questions.js';
+import { IdleThread } from './idle-thread.js';
+import { askingThread, resourcesInThread, type InboxQuestion } from './inbox-questions.js';
 import type { ThreadSettings } from './messages.js';
 import { Quarantine } from './quarantine.js';
 import { Supervisor } from './supervisor.js';
@@ -29,7 +30,7 @@ interface ThreadPoolOptions {
 
 /** The main thread's proxy for the handler of a module. */
 type ThreadedHandler = ((events: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext) => unknown) &
-  Required<Omit<HandlerParts, 'concurrency' | 'resources'>>;
+  Required<Omit<HandlerParts, 'concurrency'>>;
 
 /**
  * The threads of a pipeline, shared by all its handlers. A call goes to the supervisor that its key hashes to, or to
@@ -43,6 +44,7 @@ export class ThreadPool {
   readonly #suspectSet = new SuspectSet();
   #supervisors: readonly Supervisor[] = [];
   #quarantine: Quarantine | null = null;
+  #idle: IdleThread | null = null;
   #replaced = 0;
   #closing: Promise<unknown> | null = null;
 
@@ -75,6 +77,7 @@ export class ThreadPool {
         this.#open(pipeline, log, signal),
       // Each module is checked separately. The pool's own checks run with the first one.
       diagnose: () => diagnoseThreads(this.#settings, number, this.#options.threads.count),
+      resources: resourcesInThread(number, (question) => this.#ask(question)),
       close: () => this.#close(),
     });
   }
@@ -120,6 +123,7 @@ export class ThreadPool {
 
   #createSupervisors(pipeline: string, log: Logger): void {
     if (this.#supervisors.length > 0) return;
+    void this.#idle?.close();
     const { threads } = this.#options;
     const settings = this.#settings;
     const supervisorOf = (number: number): Supervisor =>
@@ -156,13 +160,15 @@ export class ThreadPool {
   /** Any thread can answer, because all have the same modules. */
   async #ask(question: InboxQuestion): Promise<unknown> {
     const supervisor = this.#supervisors.find(({ isUp }) => isUp) ?? this.#supervisors[0];
-    if (supervisor === undefined) throw new Error('The threads are closed.');
-    return supervisor.ask(question);
+    if (supervisor !== undefined) return supervisor.ask(question);
+    if (this.#closing !== null) throw new Error('The threads are closed.');
+    if (this.#idle?.hasEnded !== false) this.#idle = new IdleThread(this.#settings);
+    return this.#idle.ask(question);
   }
 
   async #close(): Promise<void> {
     this.#closing ??= Promise.all(
-      [...this.#supervisors, this.#quarantine].map(async (supervisor) => supervisor?.close()),
+      [...this.#supervisors, this.#quarantine, this.#idle].map(async (one) => one?.close()),
     );
     await this.#closing;
   }

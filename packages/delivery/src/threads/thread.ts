@@ -137,6 +137,12 @@ export class Thread {
     });
   }
 
+  /** Whether the thread keeps the process from exiting, as it does at first. */
+  keepAlive(keeps: boolean): void {
+    if (keeps) this.#worker.ref();
+    else this.#worker.unref();
+  }
+
   /** Aborts the signal of a call. A call that has not started is not made. */
   abort({ id }: ThreadCall, reason: unknown): void {
     if (!this.#calls.has(id)) return;

@@ -17,12 +17,13 @@ import { ScriptedStream } from '../helpers/scripted-stream.js';
 
 function contextOf(
   of: Partial<OutboxEvent>,
-  { name = 'shop', batch = false, attempt = 1 } = {},
+  { name = 'shop', batch = false, attempt = 1, keyPart = null as string | null } = {},
 ): CallContext {
   const scope = handlerScope(
     { mistakes: new Mistakes(false), name, batch: batch ? { max: 10 } : undefined },
     recordingLog().log,
   );
+  scope.environment = { id: 'shop', keyPart };
   const head = { ...event('k', 1), ...of };
   return batch ? new BatchCallContext(head, [head], attempt, scope) : new CallContext(head, attempt, scope);
 }
@@ -103,6 +104,38 @@ describe('ctx.idempotencyKey', () => {
     expect(contextOf({ table: 'a/b', id: 'c' }).idempotencyKey).not.toBe(
       contextOf({ table: 'a', id: 'b/c' }).idempotencyKey,
     );
+  });
+
+  const keyPart = '5d41402a9f3b';
+  const uuid = '0190a5c2-7b3e-7c1d-9f4a-2e6b8d0c1a3f';
+
+  it.each([
+    uuid,
+    uuid.toUpperCase(),
+    uuid.replaceAll('-', ''),
+    `0x${uuid.replaceAll('-', '')}`,
+    `public.outbox:${uuid}`,
+  ])('is the same in every environment for the UUID %s', (id) => {
+    expect(contextOf({ id }, { keyPart }).idempotencyKey).toBe(contextOf({ id }).idempotencyKey);
+  });
+
+  it.each([
+    '42',
+    'public.outbox:42',
+    '42'.padStart(32, '0'),
+    `${uuid}-1`,
+    `7:${uuid}`,
+    '01J2K3M4N5P6Q7R8S9T0V1W2X3',
+  ])('includes a new environment for the id %s', (id) => {
+    expect(contextOf({ id }, { keyPart }).idempotencyKey).toMatch(
+      /^shop\/5d41402a9f3b\/(public\.outbox\/|sha256:)/,
+    );
+  });
+
+  it('has at most 200 characters in a new environment', () => {
+    const of = { name: 'p'.repeat(50), keyPart };
+    for (let length = 100; length < 150; length += 1)
+      expect(contextOf({ id: 'x'.repeat(length) }, of).idempotencyKey.length).toBeLessThanOrEqual(200);
   });
 
   it('throws for a batch, whose events have one each', () => {

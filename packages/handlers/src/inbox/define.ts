@@ -12,6 +12,7 @@ import {
   type HandlerContext,
   type HandlerParts,
   type OutboxEvent,
+  type PipelineResource,
 } from '@strandline/core';
 import { checkedEffect, ownHandler } from '@strandline/core/mistakes';
 import type { Pool as MysqlPool, PoolConnection } from 'mysql2/promise';
@@ -25,7 +26,7 @@ import { Inbox } from './common/inbox.js';
 import { libraryOf } from './orms/libraries/recognize.js';
 import { Listeners } from './common/listeners.js';
 import { MysqlDatabase } from './pools/mysql.js';
-import { inboxNeeds, sessionOf } from './statements/needs.js';
+import { inboxNeeds, isInPlace, sessionOf } from './statements/needs.js';
 import { validate, type InboxOptions, type ValidOptions } from './common/options.js';
 import { OrmDatabase } from './orms/database.js';
 import { OrmAddress } from './orms/address.js';
@@ -184,7 +185,12 @@ function open<Tx>(
       const facts = { ...(await table.inspect(valid.create)), user: (await sessionOf(table)).user };
       return diagnoseInbox({ ...facts, hazards: orm?.hazards });
     },
-    resources: async (pipelines) => inboxResources(await database.table(), valid.name, pipelines),
+    async resources(pipelines, scope): Promise<readonly PipelineResource[]> {
+      const table = await database.table();
+      // The listing reports a database that cannot be asked.
+      const isHome = await isInPlace(table, scope?.place).catch(() => false);
+      return inboxResources(table, { ...scope, name: valid.name, pipelines, isHome });
+    },
     ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
   return { opened: new Inbox(database, valid, watch, known, effect), parts, listeners, database, valid };

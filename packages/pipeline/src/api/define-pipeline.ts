@@ -47,6 +47,7 @@ import {
 } from '@strandline/recovery';
 import { BookmarkOperations, type BookmarkClient } from '../operations/bookmarks.js';
 import { destroy, type DestroyItem, type DestroyOptions } from '../operations/destroy/destroy.js';
+import { diagnoseInboxes, inboxRefusal } from '../operations/diagnose-inbox.js';
 import { diagnoseSource, diagnoseStores, rehearseStart } from '../operations/diagnose-start.js';
 import { diagnosePipeline } from '../operations/diagnose.js';
 import { findRecordedKey } from '../operations/recorded-key.js';
@@ -155,8 +156,9 @@ class PipelineFacade extends LivePipeline implements Pipeline {
     return diagnoseSource(this.#config, request);
   }
 
-  diagnoseStores(request: Pick<DiagnosisRequest, 'signal' | 'log'>): Promise<readonly Finding[]> {
-    return diagnoseStores(this.#config, request);
+  async diagnoseStores(request: Pick<DiagnosisRequest, 'signal' | 'log'>): Promise<readonly Finding[]> {
+    const stores = await diagnoseStores(this.#config, request);
+    return [...stores, ...(await diagnoseInboxes(this.#config))];
   }
 
   waitFor(options: WaitOptions): Promise<WaitResult> {
@@ -233,7 +235,8 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         storedOffsets,
         offsetOfDroppedDatabase: () =>
           offsetOfDroppedDatabase(config.source, storedOffsets, { pipeline: config.name, signal, log }),
-        reset: (keepsInbox, together = []) => destroy(context, config, {}, { keepsInbox, together }),
+        inboxRefusal: () => inboxRefusal(config),
+        reset: (_keepsInbox, together = []) => destroy(context, config, {}, { together }),
         standing: async () => (await config.environment?.look()) ?? null,
         startRefusal: (signal, hasFailed) => adviseNextStart(config, signal, hasFailed),
         checkFirstStart: (signal) =>

@@ -17,7 +17,12 @@ export interface PipelineInternals {
   readonly projection: Projection;
   /** Calls `load`. */
   inboxNeeds(): Promise<readonly InboxNeeds[]>;
-  /** `destroy` for a pipeline that begins anew in its database. */
+  /** The error with which an inbox would refuse its database. Absent if the config imports 0.7.0. */
+  inboxRefusal?(): Promise<StrandlineError | null>;
+  /**
+   * `destroy` for a pipeline that begins anew in its database.
+   * @param keepsInbox an inbox is in another database. Only a pipeline of 0.7.0 needs this, because it cannot tell whose records those are.
+   */
   reset(keepsInbox: boolean, together?: Reset['together']): Promise<readonly DestroyItem[]>;
   /** The events in the log that a start would deliver; null if it would not begin there. */
   unreadEvents(signal: AbortSignal): Promise<number | null>;

@@ -167,6 +167,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/orms/orm-inbox-app',
     tests: ["on postgres prisma: with init's config"],
   },
+  "an inbox's environment": {
+    file: 'integration/stores/inbox-environments',
+    tests: [
+      "on postgres, an inbox with two environments stops staging at production's database, and loses nothing, through an inbox",
+      'on mysql, an inbox with two environments loses',
+    ],
+  },
   'changing events': {
     file: 'integration/recovery/changing-events',
     tests: ['on postgres, the guide to changing events takes'],

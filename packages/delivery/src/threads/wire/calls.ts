@@ -1,4 +1,4 @@
-import type { OutboxEvent, ReplayRun } from '@strandline/core';
+import type { HandlerEnvironment, OutboxEvent, ReplayRun } from '@strandline/core';
 import type { TraceFields } from '../trace.js';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { readEvent, writeEvent } from './events.js';
@@ -7,6 +7,8 @@ import { readEvent, writeEvent } from './events.js';
 export interface CallScope {
   readonly pipeline: string;
   readonly eventsOf: string;
+  /** It changes only with `sessionId`. */
+  readonly environment?: HandlerEnvironment | undefined;
   readonly sessionId?: string | undefined;
   readonly replay?: boolean | undefined;
   readonly replayRun?: ReplayRun | null;
@@ -108,6 +110,7 @@ export class CallWriter {
   #writeScope({
     pipeline,
     eventsOf,
+    environment,
     sessionId,
     outboxServer,
     storeServers = null,
@@ -123,6 +126,8 @@ export class CallWriter {
     this.#to.nullableString(sessionId ?? null);
     this.#to.nullableString(outboxServer ?? null);
     this.#to.nullableString(storeServers);
+    this.#to.nullableString(environment?.id ?? null);
+    if (environment !== undefined) this.#to.nullableString(environment.keyPart);
     this.#to.nullableString(replayRun?.id ?? null);
     if (replayRun !== null) {
       this.#to.nullableString(replayRun.rebuilds);
@@ -169,6 +174,7 @@ export class CallReader {
         sessionId: from.nullableString() ?? undefined,
         outboxServer: from.nullableString() ?? undefined,
         storeServers: from.nullableString() ?? undefined,
+        environment: readEnvironment(from),
       };
       const id = from.nullableString();
       if (id !== null) {
@@ -207,4 +213,9 @@ export class CallReader {
     for (let left = from.uint32(); left > 0; left -= 1) events.push(readEvent(from));
     return { id, scope: this.#scope, handler, attempt, trace, events };
   }
+}
+
+function readEnvironment(from: ByteReader): HandlerEnvironment | undefined {
+  const id = from.nullableString();
+  return id === null ? undefined : { id, keyPart: from.nullableString() };
 }

@@ -192,6 +192,7 @@ function endCall(id: number, ctx: CallContext, threw: boolean): CallResult | nul
 class WorkerScope implements HandlerScope {
   readonly pipeline: string;
   readonly eventsOf: string;
+  readonly environment: CallScope['environment'];
   readonly sessionId: string | undefined;
   readonly replay: CallScope['replay'];
   readonly replayRun: CallScope['replayRun'];
@@ -210,6 +211,7 @@ class WorkerScope implements HandlerScope {
     {
       pipeline,
       eventsOf,
+      environment,
       sessionId,
       replay,
       replayRun,
@@ -222,6 +224,7 @@ class WorkerScope implements HandlerScope {
   ) {
     this.pipeline = pipeline;
     this.eventsOf = eventsOf;
+    this.environment = environment;
     this.sessionId = sessionId;
     this.replay = replay;
     this.replayRun = replayRun;

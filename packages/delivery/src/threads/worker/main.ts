@@ -2,7 +2,7 @@ import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
 import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import { Mistakes } from '../../config/mistakes.js';
-import { answerOf } from '../inbox-questions.js';
+import { answering } from '../inbox-questions.js';
 import { SharedState } from '../shared-state.js';
 import { encodeThrown } from '../wire/thrown.js';
 import type { FromThread, ThreadData, ToThread } from '../messages.js';
@@ -47,11 +47,12 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   process.once('exit', () => {
     results.flush();
   });
+  const answerOf = answering(handlers);
   port.on('message', (message: ToThread) => {
     if (message instanceof ArrayBuffer) calls.take(message);
     else if (message.type === 'abort') calls.abort(message.id, message.reason);
     else if (message.type === 'question')
-      answerOf(handlers, message.question).then(
+      answerOf(message.question).then(
         (answer) => {
           post({ type: 'answer', id: message.id, answer });
         },

@@ -1,6 +1,7 @@
 import {
   advise,
   PermanentError,
+  question,
   strandline,
   StrandlineError,
   type ErrorDetails,
@@ -20,6 +21,11 @@ export type InboxErrorCode =
    * the SQL in the message as a privileged user.
    */
   | 'INBOX_SCHEMA'
+  /**
+   * Another environment of the pipeline has recorded effects in the inbox's database, so the pipeline has stopped before its own. Give
+   * the inbox's client this environment's URL. If both belong there, set `severalEnvironments`. For any other case, the message has SQL.
+   */
+  | 'INBOX_ENVIRONMENT'
   /**
    * The connection was lost during the commit, or an ORM's commit failed. The retry runs the effect only if it did not commit. If
    * the error repeats, correct its cause.
@@ -139,6 +145,46 @@ export function twoTablesError(one: string, other: string, example: string): Inb
     'INBOX_SCHEMA',
     `There are two inbox tables, ${one} and ${other}.`,
     `Name the one that has this pipeline's records, as in { table: '${example}' }.`,
+  );
+}
+
+interface ForeignRecords {
+  readonly pipeline: string;
+  readonly table: string;
+  /** The one that the inbox's client connects to. */
+  readonly database: string;
+  /** The environments that have claimed the table. */
+  readonly others: readonly string[];
+  /** The statements that delete the records, and those that give them to this environment if it has an id. */
+  readonly clear: string;
+  readonly keep: string | null;
+}
+
+export function environmentError({
+  pipeline,
+  table,
+  database,
+  others,
+  clear,
+  keep,
+}: ForeignRecords): InboxError {
+  const who =
+    others.length === 0 ? 'with a release up to 0.7.0' : `(${others.map((one) => `${one}…`).join(', ')})`;
+  return new InboxError(
+    'INBOX_ENVIRONMENT',
+    `The inbox connects to the database ${database}, where another environment of the pipeline ${pipeline} ${who} has recorded effects in ${table}.`,
+    question(
+      "Do this environment's effects belong in that database?",
+      ['they do not', "Give the inbox's client this environment's URL."],
+      ['several environments feed it', 'Pass { severalEnvironments: true } to the inbox.'],
+      [
+        "the records are this environment's own",
+        keep === null
+          ? 'Start the pipeline. Its error has the statement that says so.'
+          : `Run there: ${keep}`,
+      ],
+      ['the other environment no longer writes to it, as in a copy', `Delete its records there: ${clear}`],
+    ),
   );
 }
 

@@ -10,6 +10,7 @@ import { isContention, messageOf } from '@strandline/sql';
 import { AbandonedTransactions } from './abandoned.js';
 import { AbortWatch, isTimeout } from './abort-watch.js';
 import { Allowances } from './allowances.js';
+import { Claims } from './claims.js';
 import {
   without,
   type Database,
@@ -21,6 +22,7 @@ import { DatabaseBackoff } from './database-backoff.js';
 import { digestsOf, sortedDistinct } from './digests.js';
 import { errorKind } from './driver-errors.js';
 import { InboxEndedError, MISSING_GRANTS, poolExhaustedError } from './errors.js';
+import { HeldClaims } from './held-claims.js';
 import type { ValidOptions } from './options.js';
 import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { isRefusedCommit } from './postgres-guard.js';
@@ -53,6 +55,7 @@ interface EventRecords {
 export class Inbox<Tx> {
   readonly lasting: LastingRecords;
   readonly #database: Database<Tx>;
+  readonly #claims: HeldClaims;
   readonly #name: string | null;
   readonly #keep: number;
   readonly #leases: Leases<Tx>;
@@ -74,7 +77,8 @@ export class Inbox<Tx> {
     effect?: object,
   ) {
     const { name, keep } = options;
-    this.lasting = new LastingRecords(database, options, effect);
+    this.#claims = new HeldClaims(new Claims(database, options));
+    this.lasting = new LastingRecords(database, options, effect, this.#claims);
     this.#watch = watch;
     this.#database = database;
     this.#name = name;
@@ -127,7 +131,7 @@ export class Inbox<Tx> {
       this.#allowances.forget(events);
       if (isLastingReplay || !this.#pruner.isDue(ctx)) this.#leases.done(lease);
       else {
-        const inbox = this.#name ?? ctx.pipeline;
+        const inbox = this.#claims.nameFor(ctx, this.#name ?? ctx.pipeline);
         await this.#leases.release(connection, () =>
           this.#pruner.prune(connection, inbox, events.length, ctx),
         );
@@ -153,6 +157,8 @@ export class Inbox<Tx> {
       call?.setQueued?.(true);
       if (ready !== null) await abort.wait(() => ready);
       if (this.#prepared !== true) await abort.wait(() => this.#prepare());
+      const claim = this.#claims.missingFor(ctx);
+      if (claim !== null) await abort.wait(claim);
       const lease = await abort.wait(
         () => this.#leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
         (late) => void this.#leases.release(late.connection),
@@ -160,6 +166,11 @@ export class Inbox<Tx> {
       call?.setQueued?.(false);
       return { lease, ...(await this.#record(lease.connection, events, ctx, abort, turn)) };
     } catch (error) {
+      if (errorKind(error) === 'table-missing') {
+        this.#prepared = null;
+        this.#claims.lost();
+      }
+      if (errorKind(error) === 'privilege') this.#warnOfGrants(error, ctx);
       throw !abort.isAborted && this.#backoff.waitsOut(error, ctx)
         ? this.#backoff.refused(error, ctx)
         : error;
@@ -268,8 +279,6 @@ export class Inbox<Tx> {
       if (recorded.fresh.length < events.length) this.#logSkipped(events, new Set(recorded.fresh), ctx);
       return recorded;
     } catch (error) {
-      if (errorKind(error) === 'table-missing') this.#prepared = null;
-      if (errorKind(error) === 'privilege') this.#warnOfGrants(error, ctx);
       // The insert may still be waiting for another transaction, and a ROLLBACK would queue behind it.
       if (!abort.isAborted) throw await this.#rollBack(connection, error, ctx);
       this.#abandon(connection, events, null, ctx, turn);
@@ -305,15 +314,14 @@ export class Inbox<Tx> {
     // Live events that were waiting during a rebuild must not be applied on top of it.
     const rebuilds = run ? (this.#name ?? run.rebuilds) : null;
     const liveDigests = rebuilds === null ? [] : withOrigins(events, digestsOf(events), server);
-    const live = rebuilds === null ? undefined : recordsOf(rebuilds, liveDigests);
+    const live = rebuilds === null ? undefined : recordsOf(this.#claims.nameFor(ctx, rebuilds), liveDigests);
     // The live pipeline can continue the run of a rebuild, so its records are under that pipeline's name.
-    const records = recordsOf(
+    const name =
       (run?.isRebuild === true ? rebuilds : null) ??
-        this.#name ??
-        (isLasting ? call?.eventsOf : null) ??
-        ctx.pipeline,
-      digests,
-    );
+      this.#name ??
+      (isLasting ? call?.eventsOf : null) ??
+      ctx.pipeline;
+    const records = recordsOf(this.#claims.nameFor(ctx, name), digests);
     return { records, digests, live, liveDigests };
   }
 

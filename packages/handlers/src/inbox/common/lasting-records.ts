@@ -7,6 +7,7 @@ import {
   type InboxAccess,
   type InboxAnswer,
   type InboxCoverage,
+  type InboxOwner,
   type InboxRequest,
   type OutboxEvent,
 } from '@strandline/core';
@@ -16,11 +17,12 @@ import { digestsOf } from './digests.js';
 import { errorKind } from './driver-errors.js';
 import { InboxHiddenError } from './errors.js';
 import { Expiry } from './expiry.js';
+import type { HeldClaims } from './held-claims.js';
 import type { ValidOptions } from './options.js';
 import { statesOf, withOrigins } from './origins.js';
 
 /** The name of the records, and what the replay knows of their past. */
-type Subject = { readonly inbox: string } & Pick<InboxRequest, 'hasEarlierRelease'>;
+type Subject = { readonly inbox: string } & Pick<InboxRequest, 'hasEarlierRelease' | 'owner'>;
 
 const NEVER_APPLIED: InboxAnswer = { state: 'missing', expiredUntil: null, knowsId: false };
 
@@ -28,12 +30,19 @@ const NEVER_APPLIED: InboxAnswer = { state: 'missing', expiredUntil: null, knows
 export class LastingRecords implements InboxAccess {
   readonly #database: Database<unknown>;
   readonly #options: ValidOptions;
+  readonly #claims: HeldClaims;
   /** That of the effect, which tells the events that a `routeEffect` ignores. */
   readonly #effect: InboxAccess | null;
   /** The last run for which `refuseHidden` has prepared the table. */
   #preparedRun: string | undefined;
 
-  constructor(database: Database<unknown>, options: ValidOptions, effect: object | undefined) {
+  constructor(
+    database: Database<unknown>,
+    options: ValidOptions,
+    effect: object | undefined,
+    claims: HeldClaims,
+  ) {
+    this.#claims = claims;
     this.#database = database;
     this.#options = options;
     this.#effect = inboxAccessOf(effect);
@@ -58,7 +67,14 @@ export class LastingRecords implements InboxAccess {
     const subject = this.#subjectOf(request);
     if (subject === null) return;
     if (request.until !== null) await this.#prepare(subject);
-    await this.#withExpiry(subject, (expiry) => expiry.suspend(request.replay, request.until));
+    await this.#withExpiry(await this.#stored(subject), (expiry) =>
+      expiry.suspend(request.replay, request.until),
+    );
+  }
+
+  async refusal({ pipeline, environment }: InboxOwner): Promise<{ problem: string; remedy: string } | null> {
+    const error = await this.#claims.refusal(pipeline, environment);
+    return error && { problem: error.message.replace(` ${error.remedy}`, ''), remedy: error.remedy };
   }
 
   /** Whether the call belongs to a replay that uses these records. */
@@ -79,9 +95,11 @@ export class LastingRecords implements InboxAccess {
     if (call === undefined || !(await isCalledByUser(ctx))) return;
     const { name } = this.#options;
     if (name !== null && call.usesLiveRecords !== true) {
-      if (this.#preparedRun !== ctx.replayRun?.id) await this.#prepare({ inbox: name });
+      const { eventsOf: pipeline = ctx.pipeline, environment = null } = call;
+      const subject = { inbox: name, owner: { pipeline, environment } };
+      if (this.#preparedRun !== ctx.replayRun?.id) await this.#prepare(subject);
       this.#preparedRun = ctx.replayRun?.id;
-      const answers = await this.#read({ inbox: name }, events, call.outboxServer ?? null);
+      const answers = await this.#read(subject, events, call.outboxServer ?? null);
       const isInDoubt = (event: OutboxEvent, index: number): boolean =>
         mayHaveExpired(event, answers[index] ?? NEVER_APPLIED, event.position.startsWith(SNAPSHOT_PREFIX));
       if (!events.some(isInDoubt)) return;
@@ -90,21 +108,25 @@ export class LastingRecords implements InboxAccess {
     throw new InboxHiddenError();
   }
 
-  #subjectOf({ live, hasEarlierRelease = false }: InboxRequest): Subject | null {
+  #subjectOf({ live, hasEarlierRelease = false, owner }: InboxRequest): Subject | null {
     const inbox = this.#options.name ?? live;
-    return inbox === null ? null : { inbox, hasEarlierRelease };
+    return inbox === null ? null : { inbox, hasEarlierRelease, owner };
+  }
+
+  /** Gives the subject the name that its environment's records have in the table. */
+  async #stored(subject: Subject, claims = false): Promise<Subject> {
+    const { inbox, owner } = subject;
+    if (!owner?.environment) return subject;
+    return { ...subject, inbox: await this.#claims.nameIn(owner.pipeline, owner.environment, inbox, claims) };
   }
 
   async #prepare(subject: Subject): Promise<void> {
     await (await this.#database.table()).prepare(this.#options.create);
-    await this.#withExpiry(subject, (expiry) => expiry.addWitness());
+    await this.#withExpiry(await this.#stored(subject, true), (expiry) => expiry.addWitness());
   }
 
-  async #read(
-    subject: Subject,
-    events: readonly OutboxEvent[],
-    server: string | null,
-  ): Promise<InboxAnswer[]> {
+  async #read(given: Subject, events: readonly OutboxEvent[], server: string | null): Promise<InboxAnswer[]> {
+    const subject = await this.#stored(given);
     const { dialect, name } = await this.#database.table();
     const digests = withOrigins(events, digestsOf(events), server);
     const ids = digests.map(({ id }) => id);

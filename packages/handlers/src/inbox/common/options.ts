@@ -37,6 +37,11 @@ export interface InboxOptions {
    * then share its settings, locks and snapshot, and a failure makes the others run again. Not for `batchInbox`. Default false.
    */
   readonly shareTransactions?: boolean;
+  /**
+   * Whether several environments of the pipeline, such as regions, apply their effects to this database on purpose. Each further
+   * one then keeps its own records. Otherwise it stops with `INBOX_ENVIRONMENT`. Default false.
+   */
+  readonly severalEnvironments?: boolean;
 }
 
 export interface TableName {
@@ -54,6 +59,7 @@ export interface ValidOptions {
   readonly detectFailover: boolean;
   readonly connections?: number | undefined;
   readonly shareTransactions: boolean;
+  readonly severalEnvironments: boolean;
 }
 
 /** Postgres truncates names at 63 bytes, and the index's name is longer than the table's. */
@@ -88,6 +94,7 @@ const schema = z.strictObject({
   detectFailover: z.boolean().default(true),
   connections: z.number().int().min(1).optional(),
   shareTransactions: z.boolean().default(false),
+  severalEnvironments: z.boolean().default(false),
 });
 
 /** @throws InboxError `INBOX_CONFIG`, which names the field, the value and the rule. */

@@ -25,6 +25,8 @@ export interface TableDialect {
   /** The reverse, for expressions. */
   readonly hex: (bytes: string) => string;
   readonly milliseconds: (time: string) => string;
+  /** An expression for the name of the connection's database. */
+  readonly database: string;
   ddl(table: TableName): string[];
   /** What is wrong with the table's definition. Null if it is right, and undefined if there is no such table. */
   problemOf(sql: Sql, table: TableName): Promise<string | null | undefined>;

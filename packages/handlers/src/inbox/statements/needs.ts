@@ -3,11 +3,13 @@ import {
   backquoteTable,
   DATABASE_PLACE,
   mysqlAccount,
+  ownDatabaseOf,
   quoteName,
   quoteTable,
   type DatabaseKind,
 } from '@strandline/sql';
 import { PRIVILEGES } from '../common/diagnose.js';
+import { deleteRecordsOf } from '../common/resources.js';
 import { MYSQL_TABLE } from './mysql-table.js';
 import type { TableName } from '../common/options.js';
 import { POSTGRES_TABLE } from './postgres-table.js';
@@ -39,6 +41,28 @@ export function inboxStatements(kind: DatabaseKind, table: TableName, users: str
     ...(kind === 'mysql' ? MYSQL_TABLE : POSTGRES_TABLE).ddl(table),
     ...inboxGrants(kind, table, users),
   ];
+}
+
+/** The statement with which an administrator deletes a pipeline's rows, whichever environment wrote them. */
+export function inboxReset(kind: DatabaseKind, table: TableName, pipeline: string): string {
+  const dialect = kind === 'mysql' ? MYSQL_TABLE : POSTGRES_TABLE;
+  return deleteRecordsOf(dialect, dialect.quote(table), pipeline);
+}
+
+/**
+ * Whether the table is in the database at this place. On MySQL, its name can lead to another database than the client's, and
+ * Strandline's own database counts as a part of the application's.
+ */
+export async function isInPlace(table: InboxTable, place: string | undefined): Promise<boolean> {
+  if (place === undefined) return false;
+  const session = await sessionOf(table);
+  if (session.kind === 'postgres') return session.place === place;
+  const server = `${session.place.split(' ', 3).join(' ')} `;
+  const database = place.slice(server.length);
+  return (
+    place.startsWith(server) &&
+    [database, ownDatabaseOf(database)].includes(table.table.schema ?? session.schema)
+  );
 }
 
 /** The user is quoted. */

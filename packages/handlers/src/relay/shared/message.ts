@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { callRecordOf, eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { parse, stringify } from 'lossless-json';
 import { rebuildRunOf } from '../../rebuild.js';
@@ -74,16 +74,19 @@ export function messageOf(
   refuseChangedPayload(event);
   const body = event.payloadFormat === 'bytes' ? (event.payload as Buffer | null) : event.payloadText;
   // A rebuild that starts over clears the key again, so the broker must also pass a pending event that it has had before.
-  const id = deduplicationId(event, ctx.pipeline, ctx.replayRun?.id ?? run);
+  const id = deduplicationId(event, ctx, ctx.replayRun?.id ?? run);
   return { event, id, headers, body };
 }
 
 /**
  * The broker drops a message whose id it knows, and reports success. The id is therefore the same only for another attempt
  * at the same delivery: it differs between pipelines, tables and replay runs, and when a row's id is reused. A row that was
- * read from the table has no transaction, so its key and payload are included too.
+ * read from the table has no transaction, so its key and payload are included too. Two databases can have equal rows of that kind,
+ * so the environment is included wherever an idempotency key may have it.
  */
-function deduplicationId(event: OutboxEvent, pipeline: string, run: string | null): string {
+function deduplicationId(event: OutboxEvent, ctx: HandlerContext, run: string | null): string {
+  const keyPart = callRecordOf(ctx)?.environment?.keyPart ?? null;
+  const pipeline = keyPart === null ? ctx.pipeline : `${ctx.pipeline}/${keyPart}`;
   return hash(
     'sha256',
     JSON.stringify([pipeline, run, event.key, eventFingerprint(event)]) + (event.payloadText ?? ''),

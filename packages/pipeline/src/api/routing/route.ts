@@ -89,7 +89,7 @@ function combinedParts(handlers: readonly HandlerParts[]): HandlerParts {
       await Promise.all(all.map(async (parts) => parts.open?.(request)));
     },
     diagnose: (request) => collect((parts) => parts.diagnose?.(request)),
-    resources: (pipelines) => collect((parts) => parts.resources?.(pipelines)),
+    resources: (pipelines, scope) => collect((parts) => parts.resources?.(pipelines, scope)),
     ...{ [INBOX_NEEDS]: () => collect(inboxNeedsOf) },
     ...(all.some(sendsEvents) && { [SENDS_EVENTS]: true }),
     // The effects of any other target would be applied twice.

@@ -30,5 +30,13 @@ export function routedInboxes(table: RouteTable): InboxAccess {
     async suspendExpiry(request) {
       for (const one of all) await one?.suspendExpiry(request);
     },
+
+    async refusal(owner) {
+      for (const one of all) {
+        const refusal = await one?.refusal?.(owner);
+        if (refusal) return refusal;
+      }
+      return null;
+    },
   };
 }

@@ -6,6 +6,7 @@ import {
 } from '@strandline/core';
 import { checkpointsOf, isOfReplay, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
+import { handlerResources } from './handler-resources.js';
 import { offsetResource, sqlResources } from './stored-state.js';
 
 /**
@@ -13,11 +14,6 @@ import { offsetResource, sqlResources } from './stored-state.js';
  * recreated or copied. Unlike `destroy`, a reset keeps the publication, because the pipeline will run again.
  */
 export interface Reset {
-  /**
-   * Leave the inbox's records alone. The handler may connect to another database than the one that is reset, and that
-   * database may belong to another environment.
-   */
-  readonly keepsInbox: boolean;
   /** The other pipelines that the same command resets. */
   readonly together: readonly string[];
 }
@@ -84,15 +80,14 @@ export async function planRemoval(
     reset !== undefined && owners.every((one) => one === name || reset.together.includes(one));
   // The handler has its own connection, which may lead to the database of another environment.
   const isOwn = reset !== undefined || own.length > 0 || owners.some((one) => names.includes(one));
-  const sharing = clearsShared ? { shared: undefined } : !isOwn && { shared: NEVER_RAN };
-  // An inbox's records must be removed too, or a new pipeline of this name would skip the events that have their ids.
-  // The handlers are loaded to find their inboxes.
-  await config.code.load({ pipeline: name, signal, log });
-  signal.throwIfAborted();
-  for (const handler of reset?.keepsInbox === true ? [] : config.code.parts) {
-    const records = (await handler.resources?.(handlerNames.filter((one) => !foreignNames.has(one)))) ?? [];
-    resources.push(...records.map((one) => ({ ...one, ...sharing })));
-  }
+  const ownNames = handlerNames.filter((one) => !foreignNames.has(one));
+  const records = await handlerResources(context, config, ownNames, {
+    // A copy has the original's identity.
+    ...(standing && { environment: standing.isElsewhere ? null : standing.identity }),
+    isReset: reset !== undefined,
+    clearsShared,
+  });
+  resources.push(...records.map((one) => (isOwn ? one : { ...one, shared: NEVER_RAN })));
   resources.push(...(await sqlResources(config, [...names, ...removedReplays.flatMap((one) => one.stored)])));
   // An offset's full name includes a scope that is kept in the SQL store. That store's rows are
   // removed before the offsets, so the full names are resolved now.

@@ -12,6 +12,7 @@ import { notedSince } from '../../history/late-keys.js';
 import { listsOf } from '../../history/notes.js';
 import { Ledger } from '../../ledger/ledger.js';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
+import { environmentOf } from './foreign-inbox.js';
 
 /** Events in one question. */
 const PAGE = 1_000;
@@ -42,9 +43,16 @@ export class InboxDesk {
     return this.#ask(() => this.#access.coverage(this.#request));
   }
 
-  /** Finds out whether an earlier release has owned the pipeline. Only owners since 0.8.0 note late events, which shows that. */
+  /**
+   * Finds out whose records to ask for, and whether an earlier release has owned the pipeline. Only owners since 0.8.0 note late
+   * events, which shows that.
+   */
   async prepare(): Promise<void> {
-    const { config } = this.#replay;
+    const { config, request } = this.#replay;
+    if (config.environment !== undefined) {
+      const owner = { pipeline: config.name, environment: await environmentOf(config, request) };
+      this.#request = { ...this.#request, owner };
+    }
     const lists = config.partitioned === undefined ? listsOf(config) : undefined;
     const state = lists && (await config.history?.store.state(config.name));
     if (lists === undefined || !state) return;

@@ -112,9 +112,11 @@ export class HandlerWork implements ReplayWork {
 
   async run(): Promise<void> {
     try {
+      const { environment } = this.#options.config;
+      const identity = environment && (await environment.identity());
       await this.#markStarted();
       await this.#holds?.start();
-      await this.#session.run();
+      await this.#session.run(identity);
     } catch (error) {
       if (!(error instanceof OwnershipLostError)) throw error;
       throw reportsLostEffects(error) ? this.#effectsLost(error) : this.#taken(error);

@@ -1,0 +1,44 @@
+import {
+  causesOf,
+  inboxAccessOf,
+  readThrown,
+  StrandlineError,
+  type HandlerEnvironment,
+} from '@strandline/core';
+import type { PipelineConfig } from '../config/config.js';
+
+const CODE = 'INBOX_ENVIRONMENT';
+
+/**
+ * The error with which an inbox has refused its database, if this is one or was caused by one. It is made anew, because an error
+ * from a thread is a copy without a class.
+ */
+export function inboxRefusalIn(error: unknown): StrandlineError | undefined {
+  if (error === undefined) return undefined;
+  const found = [error, ...causesOf(error)].find((one) => readThrown(one).code === CODE);
+  if (found === undefined) return undefined;
+  const { message = '', remedy = '' } = found as Partial<StrandlineError>;
+  return new StrandlineError(CODE, message.replace(` ${remedy}`, ''), remedy);
+}
+
+/**
+ * The error that an inbox among these handlers would throw at its first event. Changes nothing. An inbox that cannot be asked
+ * is passed over, because it makes the check itself before any effect.
+ *
+ * @param environment null if the pipeline has none yet
+ */
+export async function findInboxRefusal(
+  { name: pipeline, origin }: PipelineConfig,
+  handlers: readonly (object | undefined)[],
+  environment: HandlerEnvironment | null,
+): Promise<StrandlineError | null> {
+  for (const handler of handlers) {
+    const ask = async () => inboxAccessOf(handler)?.refusal?.({ pipeline, environment });
+    const refusal = await origin
+      .orCurrent()
+      .run(ask)
+      .catch(() => null);
+    if (refusal) return new StrandlineError(CODE, refusal.problem, refusal);
+  }
+  return null;
+}

@@ -1,0 +1,22 @@
+import { inboxAccessOf, type HandlerEnvironment } from '@strandline/core';
+import { findInboxRefusal, type PipelineConfig } from '@strandline/delivery';
+import type { ReplayRequest } from '../request/options.js';
+
+/** The environment whose events are replayed. A dry run stores none, so it can get null. */
+export async function environmentOf(
+  { environment }: PipelineConfig,
+  { dryRun }: ReplayRequest,
+): Promise<HandlerEnvironment | null> {
+  return (dryRun ? (await environment?.look())?.identity : await environment?.identity()) ?? null;
+}
+
+/**
+ * Throws `INBOX_ENVIRONMENT` if the handler's inbox would. Its first event would be too late, because `onReplayStart` usually has
+ * the same client, and would clear the other environment's data first.
+ */
+export async function refuseForeignInbox(config: PipelineConfig, request: ReplayRequest): Promise<void> {
+  const handler = request.userHandler ?? config.code.current?.handle;
+  if (config.environment === undefined || inboxAccessOf(handler) === null) return;
+  const refusal = await findInboxRefusal(config, [handler], await environmentOf(config, request));
+  if (refusal !== null) throw refusal;
+}
