@@ -80,6 +80,14 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         expect(report, JSON.stringify(report)).toMatchObject({ complete: true });
         return report;
       },
+      /** A set-up that grants, and then asks the question of a start. */
+      async setUpAsks() {
+        await using pipeline = define();
+        expect(await setup(pipeline, { url: at.url(name) })).toMatchObject({
+          complete: false,
+          notes: expect.arrayContaining([expect.stringContaining('verify --repair')]) as string[],
+        });
+      },
       /** Starts, writes the last amount, and stops when that has arrived. */
       async delivers(amounts: number[], more = {}) {
         await using pipeline = define(more);
@@ -233,7 +241,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         for (const prefix of ['', 'strandline_'])
           await transfer(`${prefix}copied`, `${prefix}copied_staging`, 'copy');
       const copy = environment('copied_staging');
-      await copy.setUp();
+      await copy.setUpAsks();
       expect(await copy.refusal()).toContain('setup --reset --pipeline orders');
       await copy.setUp(true);
       await copy.delivers([11]);
@@ -249,11 +257,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         ? server.run('alter database renamed rename to renamed_new')
         : transfer('renamed', 'renamed_new', 'rename'));
       const after = environment('renamed_new');
-      // On MySQL the SQL store is a database of its own, which has kept its name.
-      expect(await setup(after.define(), { url: server.url('renamed_new') })).toMatchObject({
-        complete: isPostgres,
-      });
+      await after.setUpAsks();
       expect(await after.refusal()).toContain('verify --repair');
+      // On MySQL the SQL store is a database of its own, which has kept its name.
       if (!isPostgres) await transfer('strandline_renamed', 'strandline_renamed_new', 'rename');
       const folder = project('renamed_new');
       await folder.ask('verify', '--repair', '--yes');

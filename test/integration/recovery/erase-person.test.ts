@@ -167,6 +167,8 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
     await deliver(shop, { 4: ANN });
     // Row 4 is older than this pipeline's history, so only its mapping shows its key there.
     const options = (): Options => ({ name: 'other', source: other.source('type') });
+    // Without the first pipeline in its config, the new one would be taken for a rename.
+    await using _first = shop.define();
     await deliver(other, { 5: BOB }, options());
     await deliver(shop, { 6: BOB });
     await deliver(other, { 7: BOB }, options());

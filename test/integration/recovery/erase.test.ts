@@ -219,6 +219,9 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
       code: 'PIPELINE_ERASE',
       message: expect.stringContaining(problem) as string,
     });
+    // Pipelines that a process has defined count as one config, so no new one is taken for a rename.
+    await using _first = shop.define();
+    await using _second = other.define({ name: 'other' });
     await deliver(shop, { 1: 'b' });
     await deliver(other, { 2: 'a' }, { name: 'other' });
     await deliver(shop, { 3: 'c' });

@@ -27,6 +27,8 @@ test('pruning waits for a namesake that has left for another MySQL server, until
     expect(await pipeline.repair({ review: () => undefined })).toMatchObject({ state: 'completed' });
   };
   await deliver(former, {}, named('billing'));
+  // Without billing in its config, mails would be taken for a rename.
+  await using _billing = former.define(named('billing'));
   await deliver(former, { 1: 'a' }, named('mails'));
   await elsewhere.insert({ 1: 'a' });
   await repair(elsewhere, 'billing');
