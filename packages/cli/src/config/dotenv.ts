@@ -3,7 +3,7 @@
  * variable is set, it is the first default file that has this variable. Exported variables take precedence over the file.
  */
 import { readFileSync, statSync } from 'node:fs';
-import { StrandlineError } from '@strandline/core';
+import { decodeTextFile, StrandlineError } from '@strandline/core';
 import { readTextFile } from '@strandline/core/files';
 import { parse } from 'dotenv';
 import { CliError } from '../errors.js';
@@ -17,7 +17,7 @@ export const ENV_FILES = ['.env.strandline', '.env'] as const;
 /** A blank line, a comment, or an assignment whose value no `#` cuts short. */
 const PLAIN_LINE = /^\s*(#|$|(export\s+)?[\w.-]+\s*(=|:\s)(?![^'"`#]*[^\s'"`#]#))/;
 /** Without quotes, `postgres://role:12#34@db` would end before the `#`, and messages would show 12 as the port. */
-const CUT_LOGIN = /^[^#'"`]*:\/\/[^\s@#]*#\S*@/;
+const CUT_LOGIN = /^[^#'"`]*:\/\/[^\s@#/]*#\S*@/;
 
 /** The names that this process has from its env file. */
 const loaded = new Set<string>();
@@ -39,9 +39,9 @@ export function defaultEnvFile(exported: Variables, warn?: Warn): string | undef
     try {
       // In a Python project, `.env` is often a directory.
       if (statSync(file, { throwIfNoEntry: false })?.isDirectory() !== false) continue;
-      // `readTextFile` objects to a wrong encoding, which does not matter in a file that is not ours. The NULs are those of UTF-16.
-      if (!readFileSync(file, 'latin1').replaceAll('\0', '').includes(ROLE_VARIABLE)) continue;
-      if (isSet(parse(readTextFile(file)), ROLE_VARIABLE)) return file;
+      // A wrong encoding matters only in the file that is loaded, which then reports it. UTF-16 without a byte order mark has NULs.
+      const text = decodeTextFile(readFileSync(file)).replaceAll('\0', '');
+      if (isSet(parse(text), ROLE_VARIABLE)) return file;
     } catch {
       // The next file may be another environment's. This is no error, because a service manager may have exported this one.
       warn?.(`${file} cannot be read, so no env file is loaded.`);

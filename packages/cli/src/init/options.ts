@@ -66,7 +66,7 @@ export function withInitOptions(command: Command): Command {
   return command
     .option(
       '--url <url>',
-      'database URL of a user that can inspect and set up the server; other users can see a command line, so prefer the variable (default: DATABASE_URL or DATABASE_URL_FILE)',
+      'database URL of a user that can inspect and set up the server; other users can see a command line, so prefer the variable (default: DATABASE_URL or DATABASE_URL_FILE, also from .env)',
     )
     .addOption(
       new Option(
