@@ -1,313 +1,178 @@
+/** The table in docs/guides/environments.md, with the config that `init` writes. `failover/physical-copy` has the disk copies. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { runSql, waitUntil } from '@strandline/test-kit';
-import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { describe, expect, test } from 'vitest';
+import { runSql } from '@strandline/test-kit';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { shop } from '../shared/foreign-outbox.js';
-import { OUTBOX_COLUMNS, Service as CurrentService } from '../shared/init-services.js';
+import { OUTBOX_COLUMNS, Service, Services } from '../shared/init-services.js';
 import { CONFIG } from '../shared/strandline-command.js';
 
 const REFUSED = { code: 'PIPELINE_IDENTITY' };
 
-const COMMANDS = [
-  'status',
+const CHANGES = [
   'pause',
   'resume',
   'retry-all',
   'keys hold a',
-  'keys list',
-  'dead-letters list',
   'dead-letters discard --key a --yes',
   'bookmark create now-ish',
-  'history --key a',
-  'tail',
-  'verify',
-  'verify --repair --yes',
   'rebuild --key a --yes',
-  'prune',
   'migrate --apply',
   'offsets set now --yes',
-  'offsets reset --yes',
+  'offsets reset --force --yes',
   'destroy --yes',
 ];
 
-/** Its config names its database, as those of 0.5.0 do. */
-class Service extends CurrentService {
-  override async init(tables?: readonly string[]): Promise<string[]> {
-    const statements = await super.init(tables);
-    this.dropDefaults();
-    return statements;
+const ids = ({ handled }: Service) => handled.map(({ id }) => id);
+
+function rewrite({ folder }: Service, edit: (text: string) => string): void {
+  writeFileSync(folder.file(CONFIG), edit(readFileSync(folder.file(CONFIG), 'utf8')));
+}
+
+async function run(service: Service, until: number): Promise<void> {
+  await service.start();
+  await service.untilHandled(until);
+  await service.stop();
+}
+
+async function offsetNames(service: Service): Promise<string[]> {
+  const { stdout } = await service.command('offsets', 'list', '--json');
+  return [...stdout.matchAll(/"name": ?"(.*?)"/g)].map(([, name = '']) => name);
+}
+
+describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
+  /** The pipeline has delivered the row 1, and the row 2 waits. */
+  async function production() {
+    const services = await Services.create(kind);
+    onTestFinished(() => services[Symbol.asyncDispose]());
+    const service = await services.add();
+    await services.insert([1]);
+    await run(service, 1);
+    await services.insert([2]);
+    const setup = (...flags: string[]) => service.command('setup', '--url', services.db.url, ...flags);
+    return { services, service, setup };
   }
-}
 
-/** Two databases of one server, each after `init --apply`. Staging has production's config, with its own URL and offsets. */
-async function environments(kind: 'mysql' | 'mariadb') {
-  const [liveDb, stagingDb] = [await shop(kind), await shop(kind)];
-  const [live, staging] = [
-    new Service('orders', liveDb.role, liveDb.url),
-    new Service('orders', liveDb.role, stagingDb.url),
-  ];
-  for (const db of [liveDb, stagingDb]) await db.run(`create table outbox ${OUTBOX_COLUMNS}`);
-  await live.init();
-  writeFileSync(
-    staging.folder.file('.env.strandline'),
-    `STRANDLINE_DATABASE_URL=${live.url.replace(`/${liveDb.name}`, `/${stagingDb.name}`)}\n`,
-  );
-  await staging.init();
-  const copyConfig = (edit = (text: string) => text) => {
-    const text = readFileSync(live.folder.file(CONFIG), 'utf8');
-    writeFileSync(
-      staging.folder.file(CONFIG),
-      edit(text.replace(live.offsetsDirectory, staging.offsetsDirectory)),
-    );
-  };
-  copyConfig();
-  const store = `strandline_${liveDb.name}`;
-  const admin = await createConnection(liveDb.url);
-  return {
-    ...{ live, staging, liveDb, stagingDb, store, copyConfig },
-    insert: (id: number, db = liveDb) => db.run(`insert into outbox values (${String(id)}, 'a', '{}')`),
-    /** Of every table in production's SQL store. */
-    async checksums() {
-      const [tables] = await admin.query<RowDataPacket[]>(`show tables from ${store}`);
-      return (
-        await admin.query(
-          `checksum table ${tables.map((row) => `${store}.${String(Object.values(row)[0])}`).join()}`,
-        )
-      )[0];
-    },
-    /** Leaves the checkpoint as 0.5.0 writes it. */
-    forgetRecord: () =>
-      runSql(
-        liveDb.url,
-        `update ${store}.strandline_letter_owners set watermark = replace(watermark, 'urlDatabase', 'other')`,
-      ),
-    async [Symbol.asyncDispose]() {
-      await admin.end();
-      for (const part of [staging, live, stagingDb, liveDb]) await part[Symbol.asyncDispose]();
-    },
-  };
-}
+  test('a renamed pipeline stops, and under its former name has lost nothing', async () => {
+    const { service, setup } = await production();
+    const [former, renamed] = [`name: '${service.name}'`, `name: '${service.name}x'`];
+    rewrite(service, (text) => text.replace(former, renamed));
+    expect(await setup()).toMatchObject({ code: 1, stdout: expect.stringContaining('--new-consumer') });
+    await expect(service.start()).rejects.toMatchObject(REFUSED);
+    expect((await service.command('verify')).code).toBe(1);
 
-const warnings = ({ log }: Service) => JSON.stringify(log.lines.filter(({ level }) => level === 'warn'));
-
-describe.each(['mysql', 'mariadb'] as const)('on %s, with the config of another database', (kind) => {
-  test('a start and every command are refused before any write', async () => {
-    await using e = await environments(kind);
-    await e.live.start();
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    await e.live.stop();
-    await e.insert(1);
-    const before = await e.checksums();
-
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    for (const command of COMMANDS) {
-      const { code, stderr } = await e.staging.command(...command.split(' '));
-      expect([code, stderr], command).toEqual([1, expect.stringContaining(REFUSED.code)]);
-    }
-    const doctor = await e.staging.command('doctor', '--json');
-    expect([doctor.code, doctor.stdout]).toEqual([1, expect.stringContaining('pipeline-environment')]);
-    const pipeline = await e.staging.define();
-    for (const call of [
-      () => pipeline.control.pause(),
-      () => pipeline.destroy(),
-      () => pipeline.verify(),
-      () => pipeline.repair(),
-      () => pipeline.replay({ from: 'earliest', key: 'a', dryRun: true }),
-      () => pipeline.tail()[Symbol.asyncIterator]().next(),
-      () => pipeline.deadLetters?.migrate({ apply: true }),
-    ])
-      await expect(call()).rejects.toMatchObject(REFUSED);
-    expect(await e.checksums()).toEqual(before);
-
-    // The remedy.
-    await e.staging.init();
-    await Promise.all([e.live.start(), e.staging.start()]);
-    await e.insert(2, e.stagingDb);
-    await Promise.all([e.live.untilHandled(1), e.staging.untilHandled(1)]);
-    expect([e.live.handled, e.staging.handled]).toMatchObject([[{ id: '1' }], [{ id: '2' }]]);
-    expect(warnings(e.live) + warnings(e.staging)).not.toContain('environment');
-  });
-
-  test.each(['table', 'schema'])('correcting only the %s is refused too', async (option) => {
-    await using e = await environments(kind);
-    await e.live.start();
-    await e.live.stop();
-    const before = await e.checksums();
-    e.copyConfig((text) =>
-      text.replace(new RegExp(`(${option}: '\\w*)${e.liveDb.name}`), `$1${e.stagingDb.name}`),
-    );
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    for (const command of ['pause', 'destroy --yes', 'offsets set now --yes', 'verify --repair --yes'])
-      expect((await e.staging.command(...command.split(' '))).stderr).toContain(REFUSED.code);
-    expect(await e.checksums()).toEqual(before);
+    rewrite(service, (text) => text.replace(renamed, former));
+    await run(service, 2);
+    expect(ids(service)).toEqual(['1', '2']);
   });
 
   test.each([
-    [/schema: '\w+'/g, 'no database'],
-    [/(?:table|schema): '[\w.]+'/g, 'its database'],
-  ])(
-    'an environment that has run by itself is refused when it gets %s, whose owner has recorded %s',
-    async (options, recorded) => {
-      await using e = await environments(kind);
-      await e.staging.init();
-      for (const [service, db] of [
-        [e.live, e.liveDb],
-        [e.staging, e.stagingDb],
-      ] as const) {
-        await service.start();
-        await e.insert(1, db);
-        await service.untilHandled(1);
-        await service.stop();
-      }
-      if (recorded === 'no database') await e.forgetRecord();
-      const file = e.staging.folder.file(CONFIG);
-      writeFileSync(
-        file,
-        readFileSync(file, 'utf8').replace(options, (text) => text.replace(e.stagingDb.name, e.liveDb.name)),
+    [['--new-consumer'], ['3']],
+    [
+      ['--start', 'snapshot'],
+      ['1', '2', '3'],
+    ],
+  ])('after setup %j a further consumer gets the rows %j', async (flags, rows) => {
+    const { services, service, setup } = await production();
+    rewrite(service, (text) => text.replace(`name: '${service.name}'`, `name: '${service.name}x'`));
+    expect(await setup(...flags)).toMatchObject({ code: 0 });
+    await services.insert([3]);
+    // A deploy repeats the set-up without the flag.
+    expect(await setup()).toMatchObject({ code: 0 });
+    await run(service, 1 + rows.length);
+    expect(ids(service)).toEqual(['1', ...rows]);
+  });
+
+  test('a lost SQL store stops the pipeline, and its recovery keeps the id', async () => {
+    const { services, service, setup } = await production();
+    const names = await offsetNames(service);
+    await services.db.run(
+      kind === 'postgres' ? 'drop schema strandline cascade' : `drop database ${services.store}`,
+    );
+    for (const flags of [[], ['--new-environment']]) expect(await setup(...flags)).toMatchObject({ code: 1 });
+    const error = await service.start().then(
+      () => expect.fail('It has started.'),
+      (thrown: unknown) => thrown as { code: string; commands: { args: string[] }[] },
+    );
+    expect(error.code).toBe('PIPELINE_STORE_BEHIND');
+    const args = error.commands.at(-1)?.args ?? [];
+    expect(await service.command(...args, '--yes')).toMatchObject({ code: 0 });
+    await run(service, 2);
+    expect([ids(service), await offsetNames(service)]).toEqual([['1', '2'], names]);
+  });
+
+  test('a reset takes a new id, and can deliver the seed events', async () => {
+    const { service, setup } = await production();
+    const [before] = await offsetNames(service);
+    expect(await setup('--reset', '--start', 'snapshot', '--yes')).toMatchObject({ code: 0 });
+    await run(service, 3);
+    expect(ids(service)).toEqual(['1', '1', '2']);
+    const after = await offsetNames(service);
+    expect([after.length, after.includes(before ?? '')]).toEqual([1, false]);
+  });
+});
+
+describe.each(['mysql', 'mariadb'] as const)("on %s, with production's names in the config", (kind) => {
+  /** Two databases of one server with one role. Staging has production's config, with its own URL and offsets. */
+  async function environments(names: readonly ('table' | 'store')[]) {
+    const [liveDb, stagingDb] = [await shop(kind), await shop(kind)];
+    const live = new Service('orders', liveDb.role, liveDb.url);
+    const staging = new Service('orders', liveDb.role, stagingDb.url);
+    onTestFinished(async () => {
+      for (const part of [staging, live, stagingDb, liveDb]) await part[Symbol.asyncDispose]();
+    });
+    for (const db of [liveDb, stagingDb]) await db.run(`create table outbox ${OUTBOX_COLUMNS}`);
+    await live.init();
+    const url = live.url.replace(`/${liveDb.name}`, `/${stagingDb.name}`);
+    writeFileSync(staging.folder.file('.env.strandline'), `STRANDLINE_DATABASE_URL=${url}\n`);
+    await staging.init();
+    await run(live, 0);
+    await liveDb.run("insert into outbox values (1, 'a', '{}')");
+    const own = readFileSync(staging.folder.file(CONFIG), 'utf8');
+    staging.dropDefaults();
+    rewrite(staging, (text) =>
+      text
+        .replace(
+          `table: '${stagingDb.name}.`,
+          `table: '${(names.includes('table') ? liveDb : stagingDb).name}.`,
+        )
+        .replace(
+          `'strandline_${stagingDb.name}'`,
+          `'strandline_${(names.includes('store') ? liveDb : stagingDb).name}'`,
+        ),
+    );
+    const store = `strandline_${liveDb.name}`;
+    /** Of every table in production's SQL store. */
+    const checksums = async () => {
+      const tables = await runSql(liveDb.url, `show tables from ${store}`);
+      return runSql(
+        liveDb.url,
+        `checksum table ${tables.map((row) => `${store}.${String(Object.values(row)[0])}`).join()}`,
       );
-      await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-      expect((await e.staging.command('pause')).stderr).toContain(REFUSED.code);
+    };
+    return { live, staging, stagingDb, own, checksums };
+  }
+
+  test.each([[['table', 'store']], [['table']], [['store']]] as const)(
+    'staging is refused before any write if it names the %j',
+    async (names) => {
+      const { live, staging, stagingDb, own, checksums } = await environments(names);
+      const before = await checksums();
+      await expect(staging.start()).rejects.toMatchObject(REFUSED);
+      for (const command of names.length === 2 ? CHANGES : ['pause']) {
+        const { code, stderr } = await staging.command(...command.split(' '));
+        expect([code, stderr], command).toEqual([1, expect.stringContaining(REFUSED.code)]);
+      }
+      const status = await staging.command('status');
+      expect([status.code, status.stdout]).toEqual([1, expect.stringContaining(REFUSED.code)]);
+      const listed = await staging.command('dead-letters', 'list');
+      expect(listed.stderr).toContain(REFUSED.code);
+      expect(await checksums()).toEqual(before);
+
+      rewrite(staging, () => own);
+      await Promise.all([live.start(), staging.start()]);
+      await stagingDb.run("insert into outbox values (2, 'a', '{}')");
+      await Promise.all([live.untilHandled(1), staging.untilHandled(1)]);
+      expect([ids(live), ids(staging)]).toEqual([['1'], ['2']]);
     },
   );
-
-  test.each(['set now', 'reset', 'in memory'])(
-    "production's SQL store is refused with offsets that are %s",
-    async (offsets) => {
-      await using e = await environments(kind);
-      await e.staging.init();
-      for (const service of [e.live, e.staging]) {
-        await service.start();
-        await service.stop();
-      }
-      const file = e.staging.folder.file(CONFIG);
-      let config = readFileSync(file, 'utf8').replace(/schema: '\w+'/, `schema: '${e.store}'`);
-      if (offsets === 'in memory')
-        config = `import { memoryOffsets } from 'strandline';\n${config.replace(/fileOffsets\(.*\)/, 'memoryOffsets()')}`;
-      else await e.staging.command('offsets', ...offsets.split(' '), '--yes');
-      writeFileSync(file, config);
-      const before = await e.checksums();
-      await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-      expect((await e.staging.command('pause')).stderr).toContain(REFUSED.code);
-      const reader = await e.staging.define();
-      await reader.replay({ from: 'earliest', dryRun: true }).then(
-        ({ finished }) => finished,
-        () => undefined,
-      );
-      await waitUntil('a read warns', () => warnings(e.staging).includes('belongs to another database'));
-      expect(await e.checksums()).toEqual(before);
-    },
-  );
-
-  test('offsets set --force moves a pipeline to another outbox, and a reset does not', async () => {
-    await using e = await environments(kind);
-    await e.live.start();
-    await e.live.stop();
-    e.copyConfig((text) =>
-      text.replace(`'${e.liveDb.name}.`, "'").replace(e.staging.offsetsDirectory, e.live.offsetsDirectory),
-    );
-    await e.staging.command('offsets', 'reset', '--force', '--yes');
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    expect(await e.staging.command('offsets', 'set', 'now', '--force', '--yes')).toMatchObject({ code: 0 });
-    await e.staging.start();
-    await e.insert(2, e.stagingDb);
-    await e.staging.untilHandled(1);
-    expect(e.staging.handled).toMatchObject([{ id: '2' }]);
-  });
-
-  test('a repair follows the outbox into another database only once the old table is gone', async () => {
-    await using e = await environments(kind);
-    await e.live.start();
-    for (const db of [e.liveDb, e.stagingDb]) await e.insert(1, db);
-    await e.live.untilHandled(1);
-    await e.live.stop();
-    e.copyConfig((text) =>
-      text.replace(`'${e.liveDb.name}.`, "'").replace(e.staging.offsetsDirectory, e.live.offsetsDirectory),
-    );
-    const before = await e.checksums();
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-    expect((await e.staging.command('verify', '--repair', '--yes')).stderr).toContain('rename that table');
-    expect(await e.checksums()).toEqual(before);
-
-    await e.liveDb.run('rename table outbox to former_outbox');
-    expect(await e.staging.command('verify', '--repair', '--yes')).toMatchObject({ code: 0 });
-    await e.staging.start();
-    await e.insert(2, e.stagingDb);
-    await e.staging.untilHandled(1);
-    expect(e.staging.handled).toMatchObject([{ id: '2' }]);
-    expect(warnings(e.staging)).not.toContain('last owned');
-  });
-
-  test('the start record protects a pipeline whose owner has recorded no database', async () => {
-    await using e = await environments(kind);
-    await e.live.start();
-    await e.live.stop();
-    await e.forgetRecord();
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-  });
-
-  test('a pipeline that began with it keeps working and warns, until the database of the outbox takes over', async () => {
-    await using e = await environments(kind);
-    await e.staging.start();
-    await e.staging.stop();
-    const owner = await e.staging.start();
-    await e.insert(1);
-    await e.staging.untilHandled(1);
-    expect(warnings(e.staging)).toContain('which has its own table');
-
-    await e.live.start();
-    expect(warnings(e.live)).toContain(
-      `last owned by a process whose URL names the database ${e.stagingDb.name}`,
-    );
-    await owner.stop();
-    await e.insert(2);
-    await e.live.untilHandled(1);
-    await expect(e.staging.start()).rejects.toMatchObject(REFUSED);
-  });
-
-  test('a standby that was admitted with a warning is checked again when it takes over', async () => {
-    await using e = await environments(kind);
-    await e.live.start();
-    await e.stagingDb.run('drop table outbox');
-    const standby = await e.staging.start();
-    expect(warnings(e.staging)).toContain(`belongs to the URL with the database ${e.liveDb.name}`);
-    await e.stagingDb.run(`create table outbox ${OUTBOX_COLUMNS}`);
-    await e.live.stop();
-    await e.insert(1);
-    await expect(standby.finished).rejects.toMatchObject(REFUSED);
-    expect(e.staging.handled).toEqual([]);
-  });
-
-  test('the printed commands change the URL on purpose, and lose and repeat nothing', async () => {
-    await using e = await environments(kind);
-    await e.live.start();
-    await e.insert(1);
-    await e.live.untilHandled(1);
-    await e.live.stop();
-    await e.insert(2);
-    writeFileSync(e.staging.folder.file('offset.json'), (await e.live.command('offsets', 'export')).stdout);
-    const command = ['offsets', 'import', 'offset.json', '--force'];
-    expect((await e.staging.command('status')).stderr).toContain(command.join(' '));
-    expect(await e.staging.command(...command, '--yes')).toMatchObject({ code: 0 });
-    await e.staging.start();
-    await e.staging.untilHandled(1);
-    await e.staging.stop();
-    await e.staging.start();
-    await e.insert(3);
-    await waitUntil('the last event', () => e.staging.handled.at(-1)?.id === '3');
-    expect(e.staging.handled).toMatchObject([{ id: '2' }, { id: '3' }]);
-    expect(await e.staging.command('verify')).toMatchObject({ code: 0 });
-  });
-
-  test('a set-up that reads it on purpose gets no warning', async () => {
-    await using e = await environments(kind);
-    await e.stagingDb.run(`revoke select on outbox from ${e.liveDb.role}`);
-    await e.stagingDb.run('drop table outbox');
-    await e.staging.init([`${e.liveDb.name}.outbox`]);
-    await e.staging.start();
-    await e.staging.stop();
-    await e.staging.start();
-    await e.insert(1);
-    await e.staging.untilHandled(1);
-    expect(warnings(e.staging)).not.toContain('environment');
-  });
 });
