@@ -15,7 +15,7 @@ const CHANGES = [
   'keys hold a',
   'dead-letters discard --key a --yes',
   'bookmark create now-ish',
-  'rebuild --key a --yes',
+  'replay --from earliest --yes',
   'migrate --apply',
   'offsets set now --yes',
   'offsets reset --force --yes',
