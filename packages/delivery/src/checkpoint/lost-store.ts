@@ -11,7 +11,6 @@ import {
   strandline,
   type OffsetSeed,
   type Remedy,
-  type SourceIdentity,
 } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 import { recordsOf } from '../support/progress.js';
@@ -43,7 +42,7 @@ export function lostStoreError(
     question(
       'What has happened to the SQL store?',
       isStoreImplied
-        ? [MOVED_HERE, bringStoreAlong(stores, saved.identity)]
+        ? [MOVED_HERE, bringStoreAlong(stores, saved)]
         : ['it is elsewhere', 'correct deadLetters.'],
       ['it was emptied or went back, and a newer backup exists', 'restore that backup.'],
       ...(databaseOf(source) === undefined ? [] : [[COPY, resetting(name)] as const]),
@@ -63,17 +62,21 @@ export function lostStoreError(
  * The steps for a database that has moved or was renamed without its SQL store. They name both places, because the operator has to
  * copy the store with the database's own tools.
  *
- * @param former the identity of the pipeline's offset for the former database
+ * @param former the pipeline's offset for the former database. If it has a namesake, its address may be another environment's.
  */
-export function bringStoreAlong({ source, isStoreImplied }: Stores, former: SourceIdentity): Remedy {
+export function bringStoreAlong(
+  { source, isStoreImplied }: Stores,
+  former: OffsetSeed & { readonly hasNamesake?: boolean },
+): Remedy {
   const repair = strandline('verify', '--repair');
   const database = databaseOf(source);
   const here = database?.settings().database ?? null;
   if (!isStoreImplied || database?.storeSchema === undefined || here === null)
     return advise`bring the SQL store along: copy its tables to where deadLetters leads, or correct that option. Then run ${strandline('setup')} for the grants, ${AS_ADMINISTRATOR}, and ${repair}.`;
-  const { urlDatabase, ownerAddress } = recordsOf(former);
-  const name = urlDatabase ?? parseIdentity(former).database ?? here;
-  const at = ownerAddress === undefined ? 'on the former server' : `at ${ownerAddress}`;
+  const { urlDatabase, ownerAddress } = recordsOf(former.identity);
+  const name = urlDatabase ?? parseIdentity(former.identity).database ?? here;
+  const at =
+    ownerAddress === undefined || former.hasNamesake === true ? 'on the former server' : `at ${ownerAddress}`;
   const copy =
     database.kind === 'postgres'
       ? `the schema ${database.storeSchema(here)} here with a dump of that schema from the database ${name} ${at}, including its owners and grants`

@@ -170,7 +170,7 @@ export class RecordedEnvironment implements Environment {
     );
     const found = own.find(({ fit }) => fit === 'other cluster');
     if (found === undefined) return null;
-    return { name: joinName(around.name, found.scope), storeAlong: bringStoreAlong(around, found.identity) };
+    return { name: joinName(around.name, found.scope), storeAlong: bringStoreAlong(around, found) };
   }
 
   #read(): Promise<Stored> {

@@ -22,10 +22,9 @@ import type { FoundOffset, Surroundings } from './surroundings.js';
 const FAILED_OVER = 'this server has replaced that one, as in a failover';
 const DECLARE = advise`run ${strandline('verify', '--repair', '--failover')}, which fences the pipeline there.`;
 
-export const NEW_ENVIRONMENT: readonly [string, Remedy] = [
-  'this is another environment',
-  advise`run ${strandline('setup', '--new-environment')}, ${AS_ADMINISTRATOR}. It discards nothing.`,
-];
+const SET_UP_AS_NEW = advise`run ${strandline('setup', '--new-environment')}, ${AS_ADMINISTRATOR}. It discards nothing.`;
+/** For a question that also offers a reset. A copy is another environment too, and only one answer may be true. */
+const NO_COPY = ["that offset is another environment's, and this is no copy", SET_UP_AS_NEW] as const;
 
 function doubt(kind: Doubt['kind'], problem: string, remedy: Remedy): Doubt {
   return { kind, error: new PipelineError('PIPELINE_IDENTITY', problem, remedy) };
@@ -136,7 +135,7 @@ export function notSetUp({ name, database, isStoreImplied }: Surroundings): Doub
 /** Servers from one machine image have one identity, and each may be `db:5432` in a network of its own. */
 export function storeLost(around: Surroundings, here: Here, offset: FoundOffset): Doubt {
   const isThisServer = recordsOf(offset.identity).ownerServer === here.runningServer;
-  return { kind: 'unfinished', error: lostStoreError(around, offset, isThisServer ? [] : [NEW_ENVIRONMENT]) };
+  return { kind: 'unfinished', error: lostStoreError(around, offset, isThisServer ? [] : [NO_COPY]) };
 }
 
 export function hadNoStore({ scope, identity }: FoundOffset): boolean {
@@ -151,9 +150,9 @@ export function lostOrRecreated(around: Surroundings, here: Here, offset: FoundO
     `The SQL store has no record of the pipeline ${name}, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, fit)} A first start would skip the undelivered rows.`,
     question(
       'Was the SQL store lost, or the database recreated?',
-      [MOVED_HERE, hasStore ? bringStoreAlong(around, offset.identity) : DECLARE],
+      [MOVED_HERE, hasStore ? bringStoreAlong(around, offset) : DECLARE],
       ...(around.records.canStore
-        ? [NEW_ENVIRONMENT, [COPY, resetting(name)] as const]
+        ? [NO_COPY, [COPY, resetting(name)] as const]
         : [[COPY, 'give it its own keyPrefix or directory for the offsets.'] as const]),
       ...(hasStore
         ? [["it is the pipeline's database, and the store is lost for good", DECLARE] as const]
@@ -166,11 +165,11 @@ export function newOrMoved(around: Surroundings, offset: FoundOffset): Doubt {
   const { name, offsets } = around;
   return doubt(
     'unknown',
-    `This database has no record of the pipeline ${name}, but may have replaced the one whose offset is ${joinName(name, offset.scope)} in ${offsets.name}. A first start would skip the undelivered rows.`,
+    `This database has no record of the pipeline ${name}, but may have replaced the one whose offset is ${joinName(name, offset.scope)} in ${offsets.name}${offset.hasNamesake ? ', or another of this name' : ''}. A first start would skip the undelivered rows.`,
     question(
       "Has the pipeline's database moved here, or is this another environment?",
-      [MOVED_HERE, hadNoStore(offset) ? DECLARE : bringStoreAlong(around, offset.identity)],
-      NEW_ENVIRONMENT,
+      [MOVED_HERE, hadNoStore(offset) ? DECLARE : bringStoreAlong(around, offset)],
+      ['this is another environment', SET_UP_AS_NEW],
     ),
   );
 }
@@ -181,7 +180,7 @@ export function consumerOrRenamed({ name }: Surroundings, former: string): Doubt
     `The pipeline ${name} is new, and ${former}, which has run on this outbox, is not in this config. After a rename, a first start would skip the undelivered events and dead letters of ${former}.`,
     question(
       `Is ${name} a further consumer, or was ${former} renamed?`,
-      ['it was renamed', `go back to the name ${former}, under which its progress is saved.`],
+      ['the pipeline was renamed', `go back to the name ${former}, under which its progress is saved.`],
       [
         'it is a further consumer',
         advise`run ${strandline('setup', '--new-consumer', '--pipeline', name)}, ${AS_ADMINISTRATOR}.`,

@@ -11,7 +11,7 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { isOfReplay } from '../support/progress.js';
-import type { Here } from './place.js';
+import { databaseIn, type Here } from './place.js';
 import type { EnvironmentRecords } from './record.js';
 import { derivedScope, joinName, PLAIN, splitName } from './scope.js';
 
@@ -38,6 +38,8 @@ export interface FoundOffset extends OffsetSeed {
   readonly scope: string;
   /** Unix milliseconds, by the clock of its owner. */
   readonly savedAt: number;
+  /** The pipeline has another offset for a database of the same name, as in a copy. */
+  readonly hasNamesake: boolean;
 }
 
 export async function identify({ database, request }: Surroundings): Promise<Here> {
@@ -59,7 +61,16 @@ export async function findOffsets({ name, offsets }: Surroundings, here: Here): 
       const [{ bare, scope }, { identity, watermark, savedAt = '' }] = [splitName(stored), offset];
       return [{ pipeline: bare, scope, identity, watermark, savedAt: Date.parse(savedAt) || 0 }];
     })
+    .map((one, _, all) => ({ ...one, hasNamesake: all.some((other) => areNamesakes(one, other)) }))
     .sort((a, b) => b.savedAt - a.savedAt);
+}
+
+function areNamesakes<T extends Omit<FoundOffset, 'hasNamesake'>>(one: T, other: T): boolean {
+  return (
+    one !== other &&
+    one.pipeline === other.pipeline &&
+    databaseIn(one.identity) === databaseIn(other.identity)
+  );
 }
 
 /** The offset, or else the one that a reset has replaced. */
