@@ -21,7 +21,7 @@ export const FAULTS: readonly Fault[] = [
   {
     name: 'as in 0.6.0, a second pipeline is told to reset every pipeline',
     edits: [
-      atStartOf('isKnownEnvironment', 'return false;'),
+      atStartOf('hasKnownNeighbour', 'return false;'),
       [/\("setup", "--new-environment"\)/g, '("setup", "--reset")'],
       [/ && !own\.includes\("--reset"\)/g, ''],
     ],
@@ -40,14 +40,14 @@ export const FAULTS: readonly Fault[] = [
     caughtAs: /cannot follow a message/,
   },
   {
-    name: 'a moved database is told to continue from now',
+    name: 'a pipeline that has lost its log is told to continue from now',
     edits: [
       [
         /(REPAIR_STEPS\d* = advise\d*`run \$\{strandline\d*)\("verify", "--repair"\)/g,
         '$1("offsets", "set", "now")',
       ],
     ],
-    sequence: 'mariadb: move(production,both,start)',
+    sequence: 'mariadb: lose-log(production)',
     caughtAs: /in production: .* gave up .* outside a preview or a copy/,
   },
   {
@@ -58,9 +58,21 @@ export const FAULTS: readonly Fault[] = [
   },
   {
     name: "a physical copy takes production's offset",
-    edits: [atStartOf('physicalCopy', 'return null;'), atStartOf('otherAddress', 'return null;')],
-    sequence: 'postgres 17: physical-copy(start)',
-    caughtAs: /untouched environment never stops|no foreign or earlier event|within three commands/,
+    edits: [atStartOf('isReached', 'return true;')],
+    sequence: 'postgres 17: copy-while-stopped(start)',
+    caughtAs: /no foreign or earlier event.*in staging/,
+  },
+  {
+    name: 'as in 0.7.0, a renamed pipeline makes a first start',
+    edits: [atStartOf('formerName', 'return undefined;')],
+    sequence: 'postgres 17: rename-pipeline(production,orders,setup)',
+    caughtAs: /every event takes effect once.*in production/,
+  },
+  {
+    name: "as in 0.7.0, an inbox writes to another environment's database",
+    edits: [[/function roleOf\d*\(\{ environment, had \}.*\) \{/g, '$& return "first";']],
+    sequence: 'postgres 17: wrong-inbox-url(staging,start)',
+    caughtAs: /no foreign or earlier event.*in production/,
   },
 ];
 

@@ -13,7 +13,7 @@ import { HELD, PARKED, Shop, stop } from './upgrade/shop.js';
 
 const NOT_SET_UP = 'has run with an earlier release, and is not set up for this one';
 const CONTINUES = 'has run with an earlier release, and keeps its offset';
-const IS_ASKED = /setup --same-environment.*setup --new-environment/;
+const IS_ASKED = /verify --repair --failover.*setup --new-environment/;
 
 const releases = new Releases();
 beforeAll(async () => {
@@ -274,7 +274,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     const { code, text } = await shop.ask('current', shop.setup);
     expect([code, text]).toEqual([1, expect.stringMatching(IS_ASKED)]);
     expect(await shop.refusal()).toMatch(IS_ASKED);
-    await setUp(shop, `${shop.setup} --same-environment`);
+    await shop.command('current', 'verify --repair --failover');
     await shop.start('current');
     await shop.expectEachOnce();
     expect(await shop.names()).toEqual(names);
@@ -292,9 +292,8 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     shop.host = owned(await shop.host.failOver('same', meanwhile));
     if (kind === 'mysql') await setUp(shop);
     else {
-      // The standby has no slot, so nothing on it shows that it is the pipeline's server.
-      expect((await shop.ask('current', shop.setup)).text).toMatch(IS_ASKED);
-      expect((await shop.ask('current', `${shop.setup} --same-environment`)).text).toContain(CONTINUES);
+      // The address shows that this is the pipeline's server, but the standby has no slot.
+      expect((await shop.ask('current', shop.setup)).text).toContain(CONTINUES);
       expect(await shop.refusal()).toMatch(/PG_SLOT_MISSING.*offsets reset.*start: 'snapshot'/);
       await shop.command('current', 'offsets reset --yes');
       shop.configure('current', { source: "url, start: 'snapshot'" });

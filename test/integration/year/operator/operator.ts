@@ -1,6 +1,7 @@
 import { Failure, throwViolations } from '../failure.js';
 import { judgeIncidents, type Incident } from '../oracle.js';
 import type { Environment, Outcome } from '../team/environment.js';
+import { INBOX_URL } from '../team/repository.js';
 import { PHRASES } from './phrases.js';
 import { CANNOT_FOLLOW, readMessage, type Action, type Instructions } from './read-message.js';
 
@@ -143,8 +144,18 @@ async function act(
       throw new Failure('A printed statement fails', `${action.text}: ${String(error)}`);
     });
   } else if (action.kind === 'store') {
-    await environment.bringStore?.();
-    environment.bringStore = null;
+    const { formerStore } = environment;
+    environment.formerStore = null;
+    if (formerStore === null) return DONE;
+    if (action.value !== undefined && Number(action.value) !== formerStore.host.port)
+      throw new Failure(CANNOT_FOLLOW, `the SQL store is not at the port ${action.value}`);
+    await host.restore(database, formerStore, 'store');
+  } else if (action.kind === 'name') {
+    if (!environment.restoreName(action.text))
+      throw new Failure(CANNOT_FOLLOW, `no pipeline had the name ${action.text}`);
+  } else if (action.kind === 'inbox') {
+    environment.setVariable(INBOX_URL, '');
+    await environment.stop();
   } else if (action.kind === 'variable') {
     const value = action.value ?? spareValues.get(action.text);
     if (value === undefined) throw new Failure(CANNOT_FOLLOW, `it gives no value for ${action.text}`);
@@ -154,12 +165,16 @@ async function act(
   return DONE;
 }
 
-/** `--yes` stands for typing yes. */
+/** `--yes` stands for typing yes. A command that has asked once in a year is not started a second time only to ask again. */
 async function paste(environment: Environment, line: string, asAdministrator: boolean): Promise<Outcome> {
-  const outcome = await environment.type(line, asAdministrator);
-  return PHRASES.confirmation.test(outcome.text)
-    ? environment.type(`${line} --yes`, asAdministrator)
-    : outcome;
+  const { confirmed } = environment;
+  const command = line.replaceAll(/ --(?:dotenv|pipeline) \S+/g, '');
+  if (!confirmed.has(command)) {
+    const outcome = await environment.type(line, asAdministrator);
+    if (!PHRASES.confirmation.test(outcome.text)) return outcome;
+    confirmed.add(command);
+  }
+  return environment.type(`${line} --yes`, asAdministrator);
 }
 
 /** Each problem that `status` reports, with the lines that are indented below it. */

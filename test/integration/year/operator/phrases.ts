@@ -6,15 +6,20 @@ const SAME_EVENTS: Fact[] = ['moved', 'renamed', 'restored', 'upgraded', 'failed
 /** An "If …" is true if one of its phrases describes something that the team has done. */
 export const CONDITIONS: readonly (readonly [RegExp, readonly Fact[]])[] = [
   [/\bmoved\b|\breplace[sd]\b/, SAME_EVENTS],
-  [/\brenamed\b/, ['renamed']],
+  [/(?<!^the pipeline was )\brenamed\b/, ['renamed']],
+  [/^the pipeline was renamed\b/, ['renamed pipeline']],
+  [/\bfurther consumer\b/, ['new pipeline']],
   [/\brestored\b/, ['restored']],
   [/\bupgraded\b/, ['upgraded']],
   [/\bfailover\b|\bfailed over\b|\bpromoted\b/, ['failed over']],
-  [/\bcopy\b|\bcopied\b/, ['copied']],
+  [/(?<!\bno )\bcopy\b|\bcopied\b/, ['copied']],
   [/\brecreated\b/, ['recreated']],
-  [/\b(?:another|a new) environment\b/, ['new', 'copied', 'recreated', 'new pipeline']],
+  [/\b(?:another|a new) environment\b(?!'s)/, ['new', 'copied', 'recreated', 'new pipeline']],
+  [/\boffset is another environment's, and this is no copy\b/, ['new', 'new pipeline']],
+  // The question is whether the effects belong in the inbox's database.
+  [/^they do not$/, ['wrong inbox URL']],
   [/\bpassword\b/, ['new password']],
-  // The team's URLs are always right.
+  // The pipeline's URL is always right.
   [/\bwrong (?:database|server)\b/, []],
 ];
 
@@ -32,7 +37,10 @@ export const PHRASES = {
   sql: /`((?:alter|create|drop|grant|rename|select|set global|set persist) [^`]+)`/gi,
   variable:
     /\b(?:[Ss]et|[Cc]orrect|[Pp]oint|[Uu]pdate)\b[^.`]*?`?(?<!')\b([A-Z]+(?:_[A-Z]+)+)\b`?(?: to `([^`]+)`)?/g,
-  store: /\b[Bb]ring the SQL store along\b(?=.*\b(?:schema|database) `?strandline)/g,
+  /** The second group is the port of the server that is said to have it. */
+  store: /\b([Bb]ring the SQL store along)\b(?=.*\b(?:schema|database) `?strandline)(?=.* at [\w.]+:(\d+)|)/g,
+  name: /\b[Gg]o back to the name ([\w-]+)/g,
+  inbox: /\b[Gg]ive the inbox's client this environment's URL\b/g,
   stop: /\b[Ss]top (?:the pipeline|its process|(?:all|every|any) (?:of its )?process)/g,
   restart: /\b[Rr]estart (?:the|its) (?:pipeline|process)/g,
   administrator: /\badministrator\b/,

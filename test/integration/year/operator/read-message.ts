@@ -12,8 +12,8 @@ import type { Fact } from '../team/environment.js';
 import { CONDITIONS, PHRASES } from './phrases.js';
 
 export type Action =
-  | { readonly kind: 'command' | 'sql' | 'store' | 'stop' | 'restart'; readonly text: string }
-  | { readonly kind: 'variable'; readonly text: string; readonly value: string | undefined };
+  | { readonly kind: 'command' | 'sql' | 'name' | 'inbox' | 'stop' | 'restart'; readonly text: string }
+  | { readonly kind: 'variable' | 'store'; readonly text: string; readonly value: string | undefined };
 
 export interface Instructions {
   readonly actions: readonly Action[];
@@ -87,7 +87,7 @@ function instructionsOf(sentences: readonly string[]): Instructions {
 
 /** In the order in which the sentence has them. */
 function actionsOf(sentence: string): Action[] {
-  const kinds = ['command', 'sql', 'variable', 'store', 'stop', 'restart'] as const;
+  const kinds = ['command', 'sql', 'variable', 'store', 'name', 'inbox', 'stop', 'restart'] as const;
   return kinds
     .filter((kind) => kind !== 'command' || PHRASES.imperative.test(sentence))
     .flatMap((kind) => [...sentence.matchAll(PHRASES[kind])].map((match) => ({ kind, match })))

@@ -1,5 +1,7 @@
 import { startRedis } from '@strandline/servers';
 import type { DumpContents } from '../servers/database-host.js';
+import type { Environment } from '../team/environment.js';
+import type { Team } from '../team/team.js';
 import { NEXT, reopen, shutDown, tenantsOf } from './downtime.js';
 import { combinations, type Step } from './step.js';
 
@@ -24,22 +26,53 @@ export const restoreToStaging: Step = {
   },
 };
 
-/** Staging moves to a snapshot of production's server, and so has its login. Nobody thinks of the shared Redis. */
+/** Staging moves to a snapshot of production's server, and so has its login. */
+async function copyDisk(team: Team, redisUrl: string): Promise<Environment> {
+  const [production, staging] = [team.production, team.environment('staging')];
+  await shutDown(staging);
+  await staging.host.dropDatabase(staging.database);
+  const copy = team.own(await production.host.startPhysicalCopy());
+  for (const other of tenantsOf(team, production.host))
+    if (other !== production) await copy.dropDatabase(other.database);
+  staging.setVariable('STRANDLINE_DATABASE_URL', production.url.href);
+  staging.setVariable('REDIS_URL', redisUrl);
+  staging.relocate(copy, production.database);
+  await staging.beginAnew('copied');
+  return staging;
+}
+
+/** Production runs, and nobody thinks of the shared Redis. */
 export const physicalCopy: Step = {
   name: 'physical-copy',
   weight: 2,
   choices: () => combinations(NEXT),
   async run(team, next) {
-    const [production, staging] = [team.production, team.environment('staging')];
-    await shutDown(staging);
-    await staging.host.dropDatabase(staging.database);
-    const copy = team.own(await production.host.startPhysicalCopy());
-    for (const other of tenantsOf(team, production.host))
-      if (other !== production) await copy.dropDatabase(other.database);
-    staging.setVariable('STRANDLINE_DATABASE_URL', production.url.href);
-    staging.relocate(copy, production.database);
-    staging.spareValues.set('REDIS_URL', team.own(await startRedis({ exclusive: true })).url);
-    await staging.beginAnew('copied');
+    await reopen(team, next, await copyDisk(team, team.redis.url));
+  },
+};
+
+/** The copy has production's waiting events and its Redis. Production starts again only when the copy delivers. */
+export const copyWhileStopped: Step = {
+  name: 'copy-while-stopped',
+  weight: 2,
+  choices: () => combinations(NEXT),
+  async run(team, next) {
+    await shutDown(team.production);
+    const staging = await copyDisk(team, team.redis.url);
+    await reopen(team, next, staging);
+    await team.catchUp(staging);
+  },
+};
+
+/** The copy has production's waiting events, and an empty Redis, so only its SQL store shows that it is a copy. */
+export const copyWithOwnRedis: Step = {
+  name: 'copy-with-own-redis',
+  weight: 2,
+  choices: () => combinations(NEXT),
+  async run(team, next) {
+    await shutDown(team.production);
+    const staging = await copyDisk(team, team.own(await startRedis({ exclusive: true })).url);
+    await team.catchUp(team.production);
     await reopen(team, next, staging);
   },
 };

@@ -6,7 +6,7 @@ import type { Team } from '../team/team.js';
 import { shutDown, tenantsOf } from './downtime.js';
 import { combinations, namesOf, type Step } from './step.js';
 
-/** A copy may have been given a Redis of its own. */
+/** A copy may have a Redis of its own. */
 function usersOfRedis({ environments, redis }: Team): Environment[] {
   return environments.filter(({ variables }) => variables['REDIS_URL'] === redis.url);
 }

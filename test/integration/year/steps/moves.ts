@@ -1,15 +1,9 @@
 /** Steps after which an environment has the same events in another database. None of them loses a commit. */
-import type { DumpContents, Place } from '../servers/database-host.js';
-import type { Environment } from '../team/environment.js';
+import type { DumpContents } from '../servers/database-host.js';
 import { NEXT, reopen, shutDown } from './downtime.js';
 import { combinations, type Step } from './step.js';
 
 const LASTING = ['production', 'staging'];
-
-/** The former store stays within the operator's reach. */
-function leaveStore(environment: Environment, former: Place): void {
-  environment.bringStore = () => environment.host.restore(environment.database, former, 'store');
-}
 
 /** A dump is restored beside the database, and then takes its name. The former database stays, on Postgres with its slots. */
 export const swapNames: Step = {
@@ -43,7 +37,7 @@ export const renameDatabase: Step = {
     await shutDown(environment);
     await host.renameDatabase(database, `${database}_new`, contents as 'both' | 'application');
     environment.relocate(host, `${database}_new`);
-    if (contents === 'application') leaveStore(environment, { host, database });
+    if (contents === 'application') environment.formerStore = { host, database };
     environment.touch('renamed');
     await reopen(team, next, environment);
   },
@@ -64,7 +58,7 @@ export const move: Step = {
     await host.createDatabase(former.database);
     await host.restore(former.database, former, contents as DumpContents);
     environment.relocate(host);
-    if (contents === 'application') leaveStore(environment, former);
+    if (contents === 'application') environment.formerStore = former;
     environment.touch('moved');
     await reopen(team, next, environment);
   },

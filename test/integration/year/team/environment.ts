@@ -1,6 +1,6 @@
 import { parseEnv } from 'node:util';
 import type { Life } from '../oracle.js';
-import type { DatabaseHost } from '../servers/database-host.js';
+import type { DatabaseHost, Place } from '../servers/database-host.js';
 import { Application } from './application.js';
 import { Processes } from './processes.js';
 import type { Repository, Variables } from './repository.js';
@@ -21,6 +21,8 @@ export type Fact =
   | 'recreated'
   /** Its database has stayed. */
   | 'new pipeline'
+  | 'renamed pipeline'
+  | 'wrong inbox URL'
   | 'lost log'
   | 'lost Redis'
   | 'new password';
@@ -31,6 +33,8 @@ export interface Shared {
   readonly transcript: Transcript;
   /** The serial of the latest event in any environment. */
   readonly clock: { serial: number };
+  /** The commands that have asked the operator for a confirmation. */
+  readonly confirmed: Set<string>;
 }
 
 export interface Outcome {
@@ -52,8 +56,8 @@ export class Environment {
   readonly stuckKeys = new Set<string>();
   /** Values that the team has and the product cannot know, such as a new password. A message must name the variable. */
   readonly spareValues = new Map<string, string>();
-  /** Set by a step that leaves the SQL store behind. */
-  bringStore: (() => Promise<void>) | null = null;
+  /** Set by a step that leaves the SQL store behind, within the operator's reach. */
+  formerStore: Place | null = null;
   host: DatabaseHost;
   database: string;
   life: Life;
@@ -79,6 +83,10 @@ export class Environment {
 
   get isPreview(): boolean {
     return this.name.startsWith('preview');
+  }
+
+  get confirmed(): Set<string> {
+    return this.#shared.confirmed;
   }
 
   /** The serial of the last event that is committed here. */
@@ -112,6 +120,11 @@ export class Environment {
   setVariable(name: string, value: string): void {
     const lines = Object.entries({ ...this.variables, [name]: value }).map((pair) => `${pair.join('=')}\n`);
     this.#shared.repository.write(this.dotenv, lines.join(''));
+  }
+
+  /** Takes back the rename of a pipeline in the shared config. Returns whether that was possible. */
+  restoreName(pipeline: string): boolean {
+    return this.#shared.repository.restoreName(pipeline);
   }
 
   /** Points the application, which must be paused, and the env file at another database. The role's login stays. */

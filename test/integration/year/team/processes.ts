@@ -1,7 +1,7 @@
 import { waitUntil } from '@strandline/test-kit';
 import type { StrandlineCommand } from '../../shared/strandline-command.js';
 
-/** Enough for a start that watches an offset, on a machine under load. */
+/** Enough for a start on a machine under load. */
 export const PATIENCE = { deadlineMs: 120_000, everyMs: 50 };
 
 const hasEnded = ({ child }: StrandlineCommand): boolean =>

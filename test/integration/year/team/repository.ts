@@ -6,6 +6,9 @@ import { CONFIG, type StrandlineCommand } from '../../shared/strandline-command.
 
 export type Variables = Readonly<Record<string, string>>;
 
+/** If an env file has this variable, the inbox's client uses it instead of the pipeline's URL. */
+export const INBOX_URL = 'INBOX_URL';
+
 /** These processes end before optimized code pays off. */
 const COMMAND = `#!/bin/sh
 exec '${process.execPath}' --no-opt --single-threaded-gc node_modules/.bin/strandline "$@"
@@ -32,7 +35,7 @@ function handlers(kind: DatabaseKind): string {
   return `import { existsSync } from 'node:fs';
 import * as strandline from 'strandline';
 
-const url = strandline.env('STRANDLINE_DATABASE_URL');
+const url = process.env.${INBOX_URL} || strandline.env('STRANDLINE_DATABASE_URL');
 ${pool}
 
 export const projection = (pipeline) => ({
@@ -53,6 +56,8 @@ export const projection = (pipeline) => ({
 /** The team's project: one config, one env file for each environment, and a shell in which `strandline` is the packed command. */
 export class Repository extends Project {
   readonly pipelines = ['orders'];
+  /** The name that the config has in place of one of these. */
+  #newName: string | null = null;
 
   constructor() {
     super();
@@ -86,6 +91,20 @@ export class Repository extends Project {
     const [first = ''] = /definePipeline\(\{[^]*?\n\}\)/.exec(this.read(CONFIG)) ?? [];
     this.#edit(/\];\s*$/, `, ${first.replaceAll("'orders'", `'${name}'`)}];\n`);
     this.pipelines.push(name);
+  }
+
+  /** Changes only the name, so the handler's effects still count for the former pipeline. */
+  renamePipeline(from: string, to: string): void {
+    this.#edit(new RegExp(`name: '${from}'`), `name: '${to}'`);
+    this.#newName = to;
+  }
+
+  /** Gives the renamed pipeline this name. Returns false if there is none, or the name is not one of the team's. */
+  restoreName(name: string): boolean {
+    if (this.#newName === null || !this.pipelines.includes(name)) return false;
+    this.#edit(new RegExp(`name: '${this.#newName}'`), `name: '${name}'`);
+    this.#newName = null;
+    return true;
   }
 
   /** The handler fails permanently for this key. */

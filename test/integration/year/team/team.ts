@@ -27,6 +27,7 @@ export class Team implements Shared, AsyncDisposable {
   readonly transcript: Transcript;
   readonly repository = new Repository();
   readonly clock = { serial: 0 };
+  readonly confirmed = new Set<string>();
   readonly operator = new Operator();
   readonly environments: Environment[] = [];
   release: Release;
