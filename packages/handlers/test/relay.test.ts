@@ -1,7 +1,7 @@
 import { relayNats, relayPubsub, relayRabbitmq, relaySns, relaySqs, type BrokerRelay } from 'strandline';
 import { testContext, testEvent } from 'strandline/testing';
 import { expect, test, vi } from 'vitest';
-import type { Message } from '../src/relay/shared/message.js';
+import { messageOf, type Message } from '../src/relay/shared/message.js';
 import { loadPeer } from '../src/relay/shared/peers.js';
 import { ReconnectingPublisher, type Connection } from '../src/relay/shared/reconnecting-publisher.js';
 import { TestReceiver } from './webhook/test-receiver.js';
@@ -131,6 +131,15 @@ test('a rebuild marks only repeated and overtaken events, and fits wherever a re
   expect(pending).not.toHaveProperty('rebuild');
   expect(retried).toEqual(pending);
   expect(restarted['MessageDeduplicationId']).not.toBe(pending['MessageDeduplicationId']);
+});
+
+test('equal rows of two environments have different deduplication ids, and those of an older one keep theirs', () => {
+  const event = testEvent({ id: '1' });
+  const idOf = (key: string): string =>
+    messageOf(event, testContext({ idempotencyKeyOf: () => key }), { copyHeaders: [] } as never, /%/g).id;
+  const [eu, us] = ['shop/5d41402a9f3b/public.outbox/1', 'shop/0a1b2c3d4e5f/public.outbox/1'];
+  expect(new Set([eu, us, 'shop/public.outbox/1'].map(idOf)).size).toBe(3);
+  expect(idOf('shop/public.outbox/1')).toBe(idOf('shop/5d41402a9f3b/1'));
 });
 
 test('throttling slows the pipeline down', async () => {

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { inboxAccessOf, type HandlerParts } from '@strandline/core';
+import { CALL_RECORD, inboxAccessOf, type HandlerParts } from '@strandline/core';
 import { createOutbox, insertEvent } from '@strandline/outbox';
 import { ormPackages, databaseKinds, waitUntil } from '@strandline/test-kit';
 import { DeferError, inbox, PermanentError, routeEffect, type OutboxEvent } from 'strandline';
@@ -568,6 +568,26 @@ describe.each(databaseKinds.flatMap((kind) => ormsOn(kind).map((orm) => [kind, o
         'removed',
         0,
       ]);
+    });
+
+    test('it refuses another environment, unless several feed the database, and a reset spares the others', async () => {
+      const environmentOf = (id: string) => ({ id, keyPart: id });
+      const open = (severalEnvironments: boolean): Handle =>
+        app.inbox((tx, { key }) => app.pay(tx, key, 1), { table: 'claimed', severalEnvironments });
+      const event = next();
+      const apply = (id: string, isShared = false): Promise<void> =>
+        open(isShared)(
+          event,
+          Object.assign(context(), { [CALL_RECORD]: { environment: environmentOf(id) } }),
+        );
+      await Promise.all([apply('eu'), apply('eu')]);
+      await expect(apply('us')).rejects.toMatchObject({ code: 'INBOX_ENVIRONMENT' });
+      await apply('us', true);
+      const scope = { environment: environmentOf('us'), place: 'other', isReset: true, clearsShared: true };
+      const [resource] = (await (open(true) as HandlerParts).resources?.(['shop'], scope)) ?? [];
+      expect([resource?.detail, await resource?.remove()]).toEqual(['1 row', 'removed']);
+      await apply('eu');
+      expect(await rowsOf(event)).toEqual([1, 1]);
     });
 
     test("it finds a pool's records, and doctor says how to move them away from migrations", async () => {

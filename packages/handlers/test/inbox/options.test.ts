@@ -6,6 +6,7 @@ describe('the options of an inbox', () => {
     expect(validate({})).toEqual({
       name: null,
       detectFailover: true,
+      severalEnvironments: false,
       table: { schema: null, name: 'strandline_inbox' },
       create: true,
       keep: 86_400_000,

@@ -1,11 +1,14 @@
 import { hash } from 'node:crypto';
-import { callRecordOf, eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { parse, stringify } from 'lossless-json';
 import { rebuildRunOf } from '../../rebuild.js';
 import { headersOf, traceContext } from '../../trace-context.js';
 import { BrokerRefusedError } from './errors.js';
 import { HEADER_NAME, HEADER_NAME_RULE, type CommonOptions } from './options.js';
+
+/** The environment in `shop/5d41402a9f3b/public.outbox/42`. A key without one has one part less. */
+const ENVIRONMENT = /^[^/]+(\/[\da-f]{12})\/(?:sha256:|[^/]+\/)/;
 
 /** An event in the form that all brokers share. */
 export interface Message {
@@ -82,11 +85,10 @@ export function messageOf(
  * The broker drops a message whose id it knows, and reports success. The id is therefore the same only for another attempt
  * at the same delivery: it differs between pipelines, tables and replay runs, and when a row's id is reused. A row that was
  * read from the table has no transaction, so its key and payload are included too. Two databases can have equal rows of that kind,
- * so the environment is included wherever an idempotency key may have it.
+ * so the environment is included if the idempotency key has it. Otherwise the id is that of earlier releases.
  */
 function deduplicationId(event: OutboxEvent, ctx: HandlerContext, run: string | null): string {
-  const keyPart = callRecordOf(ctx)?.environment?.keyPart ?? null;
-  const pipeline = keyPart === null ? ctx.pipeline : `${ctx.pipeline}/${keyPart}`;
+  const pipeline = ctx.pipeline + (ENVIRONMENT.exec(ctx.idempotencyKeyOf(event))?.[1] ?? '');
   return hash(
     'sha256',
     JSON.stringify([pipeline, run, event.key, eventFingerprint(event)]) + (event.payloadText ?? ''),
