@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import path from 'node:path';
-import type { Offset } from '@strandline/core';
+import type { Offset, StrandlineError } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
@@ -82,7 +82,11 @@ describe('Galera nodes that number their own GTIDs', { timeout: 120_000 }, () =>
     await app.changeOffset({ identity: { ...(await savedOffset(app)).identity, galera: 'another' } });
     app.server = nodes.b;
     await app.start();
-    expect((await recovery(app)).gapOf(await app.failure('MYSQL_OFFSET_FOREIGN'))).toBe('unusable');
+    await app.failure('PIPELINE_IDENTITY');
+    const { watermark: after, identity } = await savedOffset(app);
+    const reading = app.source.reader({ ...app.request, from: { after, identity } });
+    const error = (await reading.catch((thrown: unknown) => thrown)) as StrandlineError;
+    expect([error.code, (await recovery(app)).gapOf(error)]).toEqual(['MYSQL_OFFSET_FOREIGN', 'unusable']);
   });
 
   test('a new log begins behind everything that a lagging node has yet to apply', async () => {

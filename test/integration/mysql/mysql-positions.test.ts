@@ -180,8 +180,8 @@ describe.each(POSITION_KINDS)('where a pipeline goes on: %s', (_, kind, settings
     }
     await first.untilEvents(expected.length);
     expect(first.payloads).toEqual(expected);
-    await first.stop();
-    // All from the first log on, whatever the server writes now.
+    // All from the first log on, whatever the server writes now. Beside a pipeline that has stopped, a new one would be taken for a rename.
+    const followers = [first];
     for (const checksum of ['CRC32', 'NONE']) {
       await db.pool.query(`SET GLOBAL binlog_checksum = ${checksum}`);
       const again = await Follower.start(db.url, {
@@ -190,8 +190,9 @@ describe.each(POSITION_KINDS)('where a pipeline goes on: %s', (_, kind, settings
       });
       await again.untilEvents(expected.length);
       expect(again.payloads).toEqual(expected);
-      await again.stop();
+      followers.push(again);
     }
+    for (const follower of followers) await follower.stop();
   });
 });
 
@@ -202,7 +203,7 @@ test('an offset in files of another server is of no use', async () => {
   const { storage } = await ranBefore(db, storeOn(db.url));
   await createSame(other, db);
   const error = await failureOf(urlOn(other, db), { storage, ...storeOn(db.url) });
-  expect(error).toMatchObject({ code: 'MYSQL_OFFSET_FOREIGN' });
+  expect(error).toMatchObject({ code: 'PIPELINE_IDENTITY' });
 });
 
 describe('GTID sets of MySQL', () => {
@@ -329,7 +330,7 @@ describe('logins of MySQL', () => {
     expect(plugin[0]?.['p']).toBe('caching_sha2_password');
     for (const cache of ['cold', 'warm']) {
       if (cache === 'cold') await db.pool.query('FLUSH PRIVILEGES');
-      const follower = await Follower.start(db.url, { name: cache, connection });
+      const follower = await Follower.start(db.url, { connection });
       const [dumps] = await db.pool.query<RowDataPacket[]>(
         `SELECT t.connection_type AS type FROM performance_schema.threads t
          WHERE t.processlist_user = ? AND t.processlist_command = 'Binlog Dump GTID'`,

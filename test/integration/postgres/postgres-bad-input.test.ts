@@ -415,8 +415,8 @@ describe('the saved offset', () => {
     await app.sql(`SELECT pg_drop_replication_slot('${app.source.slot}')`);
     await using other = await App.unprepared();
     const error = await app.refusal(app.define({ url: other.db.url }, storeOf(app)));
-    expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
-    expect(error.message).toContain(`another database: it was saved for ${app.db.name}`);
+    expect(error).toMatchObject({ code: 'PIPELINE_IDENTITY' });
+    expect(error.message).toContain(`belongs to the database ${app.db.name}`);
     // A pipeline that ran before makes nothing: least of all where it does not belong.
     const { rows } = await other.db.pool.query('SELECT pubname FROM pg_publication');
     expect(rows).toEqual([]);
@@ -602,10 +602,8 @@ describe('servers that are set up wrongly', () => {
     await runBefore(app);
     await using other = await App.create(server.url);
     const error = await app.refusal(app.define({ url: other.db.url }, storeOf(app)));
-    expect(error).toMatchObject({ code: 'PG_OFFSET_FOREIGN' });
-    expect(error.message).toMatch(
-      /another server \(system identifier\): it was saved for \d+, but this is \d+/,
-    );
+    expect(error).toMatchObject({ code: 'PIPELINE_IDENTITY' });
+    expect(error.message).toContain(`${new URL(server.url).host}, which is another one`);
   });
 
   test('all replication slots are in use; when one is dropped it starts', async () => {

@@ -306,13 +306,7 @@ test('after a move to another cluster, a confirmed repair continues behind the d
   await app.loseLog();
   // The old cluster had another identifier, and its log was further on.
   await app.sql("update strandline.strandline_dead_letters set log_position = 'FFFF/0:1'");
-  await app.editOffset((offset) => ({
-    ...offset,
-    identity: { ...offset.identity, system: '1' },
-    watermark: 'FFFF/10:0',
-    // A repair watches a recent offset for 8 s, in case its owner still runs. replay-sequence covers that.
-    savedAt: '2020-01-01T00:00:00.000Z',
-  }));
+  await app.savedElsewhere({ system: '1' }, 'FFFF/10:0');
   const error = (await app.start().catch((thrown: unknown) => thrown)) as StrandlineError;
   expect(error).toMatchObject({
     code: 'PG_OFFSET_FOREIGN',

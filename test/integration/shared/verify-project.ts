@@ -286,6 +286,21 @@ export class VerifyProject implements AsyncDisposable {
     await offsets.close();
   }
 
+  /**
+   * Gives the offset and the checkpoint of a stopped pipeline on Postgres these fields of another database's identity. If only the
+   * offset had them, a start would take this database for the one that the pipeline has left.
+   */
+  async savedElsewhere(fields: Record<string, string>, watermark?: string): Promise<void> {
+    await this.editOffset((offset) => ({
+      ...offset,
+      identity: { ...offset.identity, ...fields },
+      watermark: watermark ?? offset.watermark,
+    }));
+    for (const [field, value] of Object.entries(fields))
+      await this.sql(`update ${this.table('letter_owners')}
+        set watermark = regexp_replace(watermark, '"${field}":"[^"]*"', '"${field}":"${value}"')`);
+  }
+
   /** Drops the slot, or purges the binlog up to now. The pipeline must be stopped. */
   async loseLog(pipeline = this.name): Promise<void> {
     if (this.#postgres === null) return (await this.markLog())();

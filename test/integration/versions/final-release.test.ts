@@ -147,18 +147,12 @@ test('the slot is released with synchronized_standby_slots', async () => {
 test('a renamed database continues at the offset, and a slot made by hand in another cluster leaves a doubt', async () => {
   await using app = await project();
   await app.deliver([1]);
-  const moveFrom = (field: string): Promise<void> =>
-    app.editOffset((offset) => ({
-      ...offset,
-      identity: { ...offset.identity, [field]: '1' },
-      savedAt: new Date(0).toISOString(),
-    }));
   const insertAndDelete = async (id: number): Promise<void> => {
     await app.insert([id]);
     await app.sql('delete from outbox');
   };
   await insertAndDelete(2);
-  await moveFrom('database');
+  await app.savedElsewhere({ database: '1' });
   expect(await app.command('verify --repair --yes')).toMatchObject({ code: 0 });
   await app.deliver([3]);
 
@@ -168,7 +162,7 @@ test('a renamed database continues at the offset, and a slot made by hand in ano
   await insertAndDelete(4);
   await app.sql(`select pg_create_logical_replication_slot(${slot}, 'pgoutput')`);
   await insertAndDelete(5);
-  await moveFrom('system');
+  await app.savedElsewhere({ system: '1' });
   expect(await app.command('verify --repair --yes')).toMatchObject({ code: 5 });
   await app.deliver([6]);
   expect(app.handled().toSorted()).toEqual(['1', '2', '3', '5', '6']);
@@ -179,12 +173,7 @@ test('a slot in another cluster that has the loaded rows is replaced', async () 
   await app.deliver([1]);
   await app.sql('delete from outbox');
   await app.insert([1, 2]);
-  await app.editOffset((offset) => ({
-    ...offset,
-    identity: { ...offset.identity, system: '1' },
-    watermark: 'FFFF/0:0',
-    savedAt: new Date(0).toISOString(),
-  }));
+  await app.savedElsewhere({ system: '1' }, 'FFFF/0:0');
   expect(await app.command('verify --repair --yes')).toMatchObject({ code: 0 });
   await app.deliver([3]);
   expect(app.handled()).toEqual(['1', '2', '3']);
