@@ -143,7 +143,7 @@ test('after a move to another cluster, replays and bookmarks reach back into the
   await app.stop();
   const old = { source: 'postgres', system: '1', database: app.name, slot: app.slot };
   await app.sql(`update ${app.table('history_spans')} set source_identity = '${JSON.stringify(old)}'`);
-  await app.editOffset((offset) => ({ ...offset, identity: { ...offset.identity, ...old } }));
+  await app.savedElsewhere(old);
   await repairLost(app, [5]);
   await deliver(app, [6]);
 

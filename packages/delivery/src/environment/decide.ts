@@ -116,7 +116,8 @@ async function fitWith(
 /** After a move behind the same address nothing can be fenced, but the offset is then another database's, and not the older one. */
 async function hasMovedAway(here: Here, { owner }: Stored, offset: OffsetSeed): Promise<boolean> {
   if (isFenced(offset.identity, here.address, here.runningServer)) return true;
-  if (!owner?.checkpoint) return false;
+  // A move leaves its address. Any other offset that does not belong here is for the source to refuse.
+  if (!owner?.checkpoint || recordsOf(offset.identity).ownerAddress === undefined) return false;
   const saved = { completed: [], epoch: owner.epoch, revision: 0, savedAt: '', ...offset };
   return (
     progressOf(saved, owner).behind !== 'offset store' &&
