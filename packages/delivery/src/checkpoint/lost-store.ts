@@ -13,6 +13,7 @@ import {
   type Remedy,
 } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
+import { repairOf } from '../support/position.js';
 import { recordsOf } from '../support/progress.js';
 
 interface Stores {
@@ -34,6 +35,9 @@ export function lostStoreError(
   further: readonly (readonly [string, Remedy])[] = [],
 ): PipelineError {
   const { name, source, deadLetters, isStoreImplied } = stores;
+  // The plan of a repair was in the store, so only its place in the log is left.
+  const repair = repairOf(saved.watermark);
+  const planned = repair === null ? '' : ', and the undelivered rows of an unfinished repair or first start';
   return new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${name}: ` +
@@ -50,8 +54,8 @@ export function lostStoreError(
       [
         'only the store was lost, for good',
         givingUp(
-          advise`run ${strandline('offsets', 'set', saved.watermark)}.`,
-          'the dead letters that it held, so a key that was parked continues without its waiting events',
+          advise`run ${strandline('offsets', 'set', repair?.log ?? saved.watermark)}.`,
+          `the dead letters that it held, so a key that was parked continues without its waiting events${planned}`,
         ),
       ],
     ),
