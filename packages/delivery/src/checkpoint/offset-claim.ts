@@ -183,11 +183,11 @@ export class OffsetClaim {
   }
 
   #owners(offset: Offset | null): Records {
-    const { source, deadLetters, partition } = this.#config;
+    const { source, deadLetters, partition, environment } = this.#config;
     const lettersWait = deadLetters !== undefined && partition === undefined ? 'yes' : undefined;
     const ownerAddress = databaseOf(source)?.address;
     const fence = fenceOf(formerAddresses(offset?.identity ?? {}), ownerAddress);
-    const owner = { ownerAddress, ownerServer: this.#ownerServer, ...fence };
+    const owner = { ownerAddress, ownerServer: this.#ownerServer, plainId: environment?.plainId, ...fence };
     return { ...ownersOf(offset?.identity), lettersWait, ...owner };
   }
 

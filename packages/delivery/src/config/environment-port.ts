@@ -5,6 +5,8 @@ import type { PipelineError } from '../support/errors.js';
 export interface Environment {
   /** The config has no `deadLetters`. */
   readonly isStoreImplied: boolean;
+  /** For the offset of a pipeline with a plain name, once it has entered. */
+  readonly plainId: string | undefined;
   /** The offset store with the names of all environments. */
   readonly sharedOffsets: OffsetStore;
   /** The steps that give a copy progress of its own. They begin in lower case. */

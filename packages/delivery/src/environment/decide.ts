@@ -35,6 +35,8 @@ export interface Decision {
   readonly doubt: Doubt | null;
   /** The record or the offset is another place's, as in a copy. */
   readonly isElsewhere: boolean;
+  /** The offset under that name, if it was found. */
+  readonly offset?: OffsetSeed | null;
   /** Without a record: the offset that a declared failover would continue. */
   readonly candidate?: FoundOffset;
 }
@@ -66,7 +68,7 @@ async function withRecord(
   // A disk copy may predate the first start that has recorded an address. The offset then has it.
   const record =
     known.addresses === null && offset !== null ? { ...placeOf(offset), seed: known.seed } : known;
-  const found = { here, stored, record, scope };
+  const found = { here, stored, record, scope, offset };
   const { ownerAddress = here.address, ownerServer } = recordsOf(offset?.identity ?? {});
   // An owner of 0.7.0 keeps the running server only in the offset.
   const place = ownerServer === here.runningServer ? { ...record, server: ownerServer } : record;
@@ -149,6 +151,7 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
       ...isNew,
       record: placeOf(fitting),
       scope: fitting.scope,
+      offset: fitting,
       doubt: await doubtOfOwnOffset(around, here, fitting),
     };
   const { foreignTable } = around.database.settings();

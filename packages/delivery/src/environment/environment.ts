@@ -2,6 +2,7 @@ import { StrandlineError, type OffsetStore, type Remedy, type SourceIdentity } f
 import { bringStoreAlong } from '../checkpoint/lost-store.js';
 import type { Environment, EnvironmentIdentity, Standing } from '../config/environment-port.js';
 import { isFenced } from '../support/fence.js';
+import { recordsOf } from '../support/progress.js';
 import { decide, withFits, type Decision } from './decide.js';
 import { moveOffset } from './move.js';
 import { movedAway, separating } from './questions.js';
@@ -27,6 +28,10 @@ export class RecordedEnvironment implements Environment {
 
   constructor(around: Surroundings) {
     this.#around = around;
+  }
+
+  get plainId(): string | undefined {
+    return this.#id?.scope === PLAIN ? this.#id.id : undefined;
   }
 
   get isStoreImplied(): boolean {
@@ -199,8 +204,9 @@ export class RecordedEnvironment implements Environment {
 }
 
 /** Several environments can have the plain name, each in its own offset store. */
-function idOf({ here }: Decision, scope: string): Id {
-  return { scope, id: scope === PLAIN ? derivedScope(here) : scope };
+function idOf({ here, offset, candidate }: Decision, scope: string): Id {
+  const { plainId = derivedScope(here) } = recordsOf((offset ?? candidate)?.identity ?? {});
+  return { scope, id: scope === PLAIN ? plainId : scope };
 }
 
 function identityOf({ id, scope }: Id): EnvironmentIdentity {

@@ -43,6 +43,8 @@ export interface Records {
   readonly fencedServer?: string | undefined;
   /** All further addresses that moves have fenced. */
   readonly formerAddresses?: string | undefined;
+  /** The environment's id, if the offset has a plain name. Any other name contains it. It is needed when the SQL store is lost. */
+  readonly plainId?: string | undefined;
 }
 
 export interface Ahead {
@@ -83,6 +85,7 @@ const FIELDS: readonly string[] = [
   'fencedAddress',
   'fencedServer',
   'formerAddresses',
+  'plainId',
   SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
@@ -128,6 +131,7 @@ export function fieldsOf({
   fencedAddress,
   fencedServer,
   formerAddresses,
+  plainId,
 }: Records): SourceIdentity {
   return {
     ...(ownerAddress !== undefined && { ownerAddress }),
@@ -135,6 +139,7 @@ export function fieldsOf({
     ...(fencedAddress !== undefined && { fencedAddress }),
     ...(fencedServer !== undefined && { fencedServer }),
     ...(formerAddresses !== undefined && { formerAddresses }),
+    ...(plainId !== undefined && { plainId }),
     ...(lettersWait !== undefined && { lettersWait }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(historyMark !== undefined && { history: historyMark }),
@@ -147,8 +152,9 @@ export function fieldsOf({
 
 /** The records about the owners, which outlast every change of the positions. */
 export function ownersOf(identity: SourceIdentity = {}): Records {
-  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses } = identity;
-  return { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses };
+  const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses, plainId } =
+    identity;
+  return { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses, plainId };
 }
 
 /** The identity that an owner saves: the log's present one with these records, and the others that its claim has recorded. */
