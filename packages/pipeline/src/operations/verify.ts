@@ -175,9 +175,15 @@ export class VerifyOperations {
     isFenced: IsHarmless,
   ): Promise<Delivery & Omit<PlannedRepair, 'at'>> {
     const { environment } = this.#config;
-    const { doubt } = (await environment?.look()) ?? {};
+    const { doubt, isStoreShared } = (await environment?.look()) ?? {};
     const move = doubt?.kind === 'moved' ? [`${problemOf(doubt.error)} ${MOVE_RISK}`] : [];
     let isApproved = false;
+    let reviewed: string | undefined;
+    const confirm = async (report: VerifyReport): Promise<void> => {
+      const risks = [...move, ...report.risks];
+      if (reviewed !== risks.join()) await review(withPasteable({ ...report, risks }, context.pipeline));
+      reviewed = risks.join();
+    };
     const approve = async ({ report, orderProblem: problem }: Approval, isAgain: boolean): Promise<void> => {
       if (isAgain) return;
       isApproved = true;
@@ -196,10 +202,13 @@ export class VerifyOperations {
       const isHarmless: IsHarmless = (one) =>
         isFenced(one) || (report.gap !== null && one.state === 'starting');
       await mustNotRun(this.#context, isHarmless);
-      await review(withPasteable({ ...report, risks: [...move, ...report.risks] }, context.pipeline));
+      await confirm(report);
       // The review may have taken long.
       await mustNotRun(this.#context, isHarmless);
     };
+    // Planning writes to the SQL store, which is production's if this is a copy. A comparison that only reads therefore comes first.
+    if (move.length > 0 && isStoreShared === true)
+      await confirm(await this.#compare({ signal: context.signal }));
     const { at, ...plan } = await withRepairLock(context, async (locked) => {
       const error = await refuteLog(locked, 'repair');
       const refuted = error && asGap(error, 'unusable');
