@@ -56,6 +56,10 @@ export class MemoryDeadLetters {
     return this.#table.pipelines.get(pipeline)?.checkpoint ?? null;
   }
 
+  remove(pipeline: string): void {
+    this.#table.pipelines.delete(pipeline);
+  }
+
   store(): DeadLetterStore {
     return {
       name: 'memory',

@@ -51,6 +51,10 @@ export class MemoryHistory {
       if (hold.cutoff === 0) holds?.set(holder, { ...hold, lapsesAt: hold.lapsesAt - by });
   }
 
+  remove(pipeline: string): void {
+    this.#tables.delete(pipeline);
+  }
+
   store(): HistoryStore {
     const tableOf = (pipeline: string): HistoryTable | undefined => this.#tables.get(pipeline);
     return {

@@ -42,6 +42,13 @@ export class MemorySqlStore {
     };
   }
 
+  /** Deletes a pipeline's rows from all tables. */
+  remove(pipeline: string): void {
+    for (const part of [this.letters, this.history]) part.remove(pipeline);
+    const { lists, controls, reports } = this.#tables;
+    for (const table of [lists, controls, reports]) table.delete(pipeline);
+  }
+
   /** @param options.state whether it keeps pause, holds and reports, which are otherwise in the offset store */
   store({ state }: { readonly state: boolean }): DeadLetterStore {
     return {

@@ -362,7 +362,7 @@ export const EXEMPTIONS = {
     page: 'docs/guides/verify.md',
     sentence:
       'A pipeline that loses its log before it has delivered an event can stop too, because it has no history to compare yet.',
-    neededBy: ['environments', 18],
+    neededBy: ['environments', 180],
   },
 } as const;
 

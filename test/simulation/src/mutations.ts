@@ -1353,16 +1353,148 @@ const environments: readonly Mutation[] = [
     becomes: 'bare',
   },
   {
-    name: 'a pipeline with a plain name starts without a set-up',
-    file: 'recovery/first-start/plain-name.js',
-    line: '(await environment?.awaitsSetup()) !== true',
+    name: 'servers from one image share an id',
+    file: 'delivery/environment/environment.js',
+    line: 'derivedScope(here) + random)',
+    becomes: 'derivedScope(here))',
+  },
+  {
+    name: 'two first starts each keep their own id',
+    file: 'delivery/environment/record.js',
+    line: 'this.#lists?.addNote === undefined',
     becomes: 'true',
   },
   {
+    name: 'a pipeline with a plain name starts without a set-up',
+    file: 'delivery/environment/decide.js',
+    line: 'isPlain && around.records.isBuiltIn',
+    becomes: 'false',
+  },
+  {
     name: 'no database keeps a plain name',
-    file: 'delivery/environment/offset-names.js',
-    line: 'identity[SCOPE_FIELD] ?? PLAIN',
-    becomes: "identity[SCOPE_FIELD] ?? 'new'",
+    file: 'delivery/environment/record.js',
+    line: 'owner?.checkpoint ? PLAIN : null',
+    becomes: "owner?.checkpoint ? 'new' : null",
+  },
+  {
+    name: 'a disk copy continues',
+    file: 'delivery/environment/place.js',
+    line: "isReached(here, place) ? 'fits' : 'other server'",
+    becomes: "'fits'",
+  },
+  {
+    name: 'a dump behind the same address continues',
+    file: 'delivery/environment/place.js',
+    line: "relation === 'former'",
+    becomes: 'false',
+  },
+  {
+    name: 'a second address to the running server asks',
+    file: 'delivery/environment/place.js',
+    line: 'addresses.includes(here.address) || server === here.runningServer',
+    becomes: 'addresses.includes(here.address)',
+  },
+  {
+    name: 'a restart of the server asks',
+    file: 'delivery/environment/place.js',
+    line: 'addresses.includes(here.address) || server === here.runningServer',
+    becomes: 'server === here.runningServer',
+  },
+  {
+    name: 'a second address is not recorded',
+    file: 'delivery/environment/environment.js',
+    line: '[...known, here.address].slice(-MAX_ADDRESSES)',
+    becomes: 'known.length > 0 ? known : [here.address]',
+  },
+  {
+    name: 'a server in another container asks',
+    file: 'delivery/environment/decide.js',
+    line: 'if (!isOfCluster)',
+    becomes: 'if (true)',
+  },
+  {
+    name: 'a former primary is not fenced',
+    file: 'delivery/support/fence.js',
+    line: 'ownerAddress === address ||',
+    becomes: 'true ||',
+  },
+  {
+    name: 'a return behind the same address does not ask',
+    file: 'delivery/environment/decide.js',
+    line: "progressOf(saved, owner).behind !== 'offset store'",
+    becomes: 'false',
+  },
+  {
+    name: 'a return loses the settled ranges',
+    file: 'delivery/environment/move.js',
+    line: 'holds ? before :',
+    becomes: 'false ? before :',
+  },
+  {
+    name: "a reset in a copy removes production's offset",
+    file: 'pipeline/operations/destroy/plan.js',
+    line: 'standing?.isElsewhere === true',
+    becomes: 'false',
+  },
+  {
+    name: "a reset in a copy empties production's SQL store",
+    file: 'pipeline/operations/destroy/plan.js',
+    line: 'standing?.isStoreShared === true',
+    becomes: 'false',
+  },
+  {
+    name: "a command in a copy changes production's pipeline",
+    file: 'delivery/commands/identity.js',
+    line: "effect !== 'migrate' || standing.isStoreShared",
+    becomes: 'false',
+  },
+  {
+    name: 'a lost SQL store looks like a new pipeline',
+    file: 'delivery/environment/decide.js',
+    line: 'fitting !== undefined',
+    becomes: 'false',
+  },
+  {
+    name: 'a move without the SQL store looks like a new environment',
+    file: 'delivery/environment/decide.js',
+    line: 'mayHaveMoved && namesake !== undefined',
+    becomes: 'false',
+  },
+  {
+    name: 'a pipeline that was added in a move vouches for the others',
+    file: 'delivery/environment/decide.js',
+    line: 'isAlone: mayHaveMoved',
+    becomes: 'isAlone: false',
+  },
+  {
+    name: 'a renamed pipeline starts',
+    file: 'delivery/environment/decide.js',
+    line: 'former !== undefined',
+    becomes: 'false',
+  },
+  {
+    name: 'a pipeline that is added to the config asks',
+    file: 'delivery/environment/decide.js',
+    line: 'defined.has(one.pipeline) ||',
+    becomes: '',
+  },
+  {
+    name: 'a lost SQL store is given a position in its lost plan',
+    file: 'delivery/checkpoint/lost-store.js',
+    line: 'repair?.log ?? saved.watermark',
+    becomes: 'saved.watermark',
+  },
+  {
+    name: 'a plain name loses its id with the SQL store',
+    file: 'delivery/checkpoint/offset-claim.js',
+    line: 'environment?.plainId',
+    becomes: 'undefined',
+  },
+  {
+    name: "a repair in a copy plans in production's SQL store",
+    file: 'pipeline/operations/verify.js',
+    line: 'move.length > 0 && isStoreShared === true',
+    becomes: 'false',
   },
   {
     name: 'a first start skips the rows since the set-up',
@@ -1370,9 +1502,6 @@ const environments: readonly Mutation[] = [
     line: 'join.rows - counts.pending - counts.preexisting',
     becomes: '0',
   },
-];
-
-const setups: readonly Mutation[] = [
   {
     name: 'a first start delivers the rows before the line',
     file: 'recovery/first-start/rows-since-setup.js',
@@ -1381,9 +1510,21 @@ const setups: readonly Mutation[] = [
   },
   {
     name: 'a repeated set-up moves the line',
+    file: 'recovery/first-start/setup-record.js',
+    line: 'lineIn(ledger) === null && reader?.mayDraw !== undefined &&',
+    becomes: '(await removeSetup(lists, ledger, pipeline), reader?.mayDraw !== undefined) &&',
+  },
+  {
+    name: 'a first start misses the line of an empty outbox',
     file: 'recovery/ledger/starting-line.js',
     line: 'note?.wasEmpty === true ? note : ledger.get(LINE)',
     becomes: 'ledger.get(LINE)',
+  },
+  {
+    name: 'a set-up ignores --start snapshot',
+    file: 'recovery/first-start/setup-record.js',
+    line: '!isKept && isSnapshot',
+    becomes: 'false',
   },
   {
     name: 'a first start does not notice reused ids',
@@ -1397,65 +1538,11 @@ const setups: readonly Mutation[] = [
     line: 'date < at',
     becomes: 'false',
   },
-];
-
-const moves: readonly Mutation[] = [
-  {
-    name: 'a move loses the settled ranges',
-    file: 'delivery/checkpoint/moved-progress.js',
-    line: 'return named === id || named === follows;',
-    becomes: 'return false;',
-  },
-  {
-    name: 'a move keeps ranges whose checkpoint the SQL store lacks',
-    file: 'delivery/checkpoint/moved-progress.js',
-    line: 'return named === id || named === follows;',
-    becomes: 'return true;',
-  },
   {
     name: 'the ranges of a former log are matched against the new one',
     file: 'recovery/verify/change-log.js',
     line: 'completed: []',
     becomes: 'completed: offset.completed',
-  },
-  {
-    name: 'a claim does not copy the former offset',
-    file: 'delivery/checkpoint/moved-progress.js',
-    line: 'if (carried !== null)',
-    becomes: 'if (false)',
-  },
-];
-
-const copies: readonly Mutation[] = [
-  {
-    name: 'a copy takes an offset that is being saved',
-    file: 'delivery/identity/rules/physical-copy.js',
-    line: 'next === null',
-    becomes: 'true',
-  },
-  {
-    name: 'a refused copy takes the offset while production is deployed',
-    file: 'delivery/identity/rules/physical-copy.js',
-    line: 'facts.wasRefused',
-    becomes: 'false',
-  },
-  {
-    name: 'a refusal outlasts the offset store that it was for',
-    file: 'delivery/identity/read-owners.js',
-    line: 'lift().then(() => null)',
-    becomes: 'null',
-  },
-  {
-    name: 'the former owner takes the offset back after a declared failover',
-    file: 'delivery/identity/rules/physical-copy.js',
-    line: 'owner.fencedAddress === address || owner.fencedServer === server',
-    becomes: 'false',
-  },
-  {
-    name: 'a failover behind one address waits for the former owner',
-    file: 'delivery/checkpoint/offset-claim.js',
-    line: 'databaseOf(source)?.address',
-    becomes: 'undefined',
   },
 ];
 
@@ -1504,11 +1591,8 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   overflow,
   groups,
   waits,
-  setups,
   recovery,
   projections,
   restores,
   environments,
-  moves,
-  copies,
 };

@@ -2,9 +2,6 @@
 export const simulations = {
   delivery: async () => (await import('./delivery.js')).delivery,
   environments: async () => (await import('./environments/environments.js')).environments,
-  moves: async () => (await import('./environments/moves.js')).moves,
-  setups: async () => (await import('./environments/setups.js')).setups,
-  copies: async () => (await import('./environments/copies.js')).copies,
   bursts: async () => (await import('./delivery.js')).bursts,
   overflow: async () => (await import('./delivery.js')).overflow,
   groups: async () => (await import('./delivery.js')).groups,

@@ -16,14 +16,10 @@ describe.each([
   { name: 'overflow', runs: 90 },
   { name: 'groups', runs: 600 },
   { name: 'waits', runs: 120 },
-  { name: 'setups', runs: 60 },
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
   { name: 'restores', runs: 60 },
-  { name: 'environments', runs: 60 },
-  { name: 'moves', runs: 30 },
-  { name: 'copies', runs: 60 },
-  { name: 'images', runs: 60 },
+  { name: 'environments', runs: 240 },
 ] as const)('$name', ({ name, runs }) => {
   test(`the unchanged code passes ${String(runs)} more schedules`, async () => {
     const figures = await simulate(

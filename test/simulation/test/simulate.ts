@@ -14,14 +14,10 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   overflow: 30,
   groups: 8,
   waits: 10,
-  setups: 50,
   recovery: 200,
   projections: 60,
   restores: 40,
-  environments: 100,
-  moves: 30,
-  copies: 8,
-  images: 40,
+  environments: 80,
 };
 
 export async function simulate(name: SimulationName, ...args: readonly string[]): Promise<Figures> {

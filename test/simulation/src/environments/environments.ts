@@ -1,21 +1,33 @@
+import { Random } from '@strandline/test-kit/random';
 import { tally } from '../figures.js';
 import { Simulation } from '../simulation.js';
-import { environmentScenarioOf, type EnvironmentScenario } from './scenario.js';
-import { EnvironmentWorld } from './world.js';
+import { WEIGHTS, type Step } from './steps.js';
+import { EnvironmentWorld, type EnvironmentScenario } from './world.js';
 
-/** The names and the first start of a pipeline, in two databases that share an offset store. */
+function scenarioOf(seed: number): EnvironmentScenario {
+  const random = new Random(seed ^ 0xe271);
+  const steps = Array.from({ length: random.between(1, 4) }, (): Step => ({
+    kind: random.weighted(WEIGHTS),
+    seed: random.between(0, 999_999),
+  }));
+  return { seed, log: random.pick(['slot', 'binlog']), steps };
+}
+
+/** Production, its copies and its moves, and other environments with the same config. */
 export const environments = new Simulation<EnvironmentScenario>({
-  runs: { default: 2_000, mutant: 300 },
+  runs: { default: 2_000, mutant: 400 },
   found: [
-    { name: 'the offset store loses a planned first offset', scenario: environmentScenarioOf(44) },
-    { name: 'a check finds the first start of another process', scenario: environmentScenarioOf(961) },
+    { name: 'the SQL store is lost while the offset is in a repair', scenario: scenarioOf(28) },
+    { name: 'a pipeline with a plain name loses its SQL store after a failover', scenario: scenarioOf(206) },
+    {
+      name: "a repair that is not confirmed runs in a copy with production's SQL store",
+      scenario: scenarioOf(256),
+    },
   ],
-  scenarioOf: environmentScenarioOf,
+  scenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),
-  figuresOf: ({ steps }) => {
-    const faults = steps.map(({ kind }) => kind).filter((kind) => kind !== 'write');
-    return { rows: steps.length - faults.length, faults: tally(faults) };
-  },
+  // The steps draw their rows as they run, and the world counts them.
+  figuresOf: ({ steps }) => ({ rows: 0, faults: tally(steps.map(({ kind }) => kind)) }),
   partsOf: ({ steps }) => steps.length,
   without: (scenario, kept) => ({ ...scenario, steps: scenario.steps.filter((_, at) => kept[at] === true) }),
   ruleOf: (error) => error?.message.split(':')[0] ?? null,

@@ -1,187 +1,213 @@
-/*
- * Two databases run one config, and share an offset store. Crashes, failovers, lost logs, lost offsets and deploys that upgrade a
- * pipeline or take that back cluster around the first start. Only a log that is lost before the first delivery may stop a pipeline.
- */
-import { StrandlineError, type OffsetStore } from '@strandline/core';
-import { internalsOf, recordSetup, type Pipeline } from '@strandline/pipeline';
-import { Clock } from '../clock.js';
-import { exempt } from '../exemptions.js';
-import { OffsetServer } from '../recovery/offset-server.js';
-import { PIPELINE } from '../recovery/oracle.js';
-import type { Process } from '../recovery/process.js';
-import { SPAN, type EnvironmentScenario, type Step } from './scenario.js';
-import { Site, CONFIGURED } from './site.js';
+import { StrandlineError } from '@strandline/core';
+import { configure } from '@strandline/delivery';
+import { Random } from '@strandline/test-kit/random';
+import { Clock, type Machine } from '../clock.js';
+import type { OffsetServer } from '../recovery/offset-server.js';
+import { WAITING } from './account.js';
+import { answer, succeed } from './operator.js';
+import type { Client, Environment, Service } from './service.js';
+import type { Site } from './site.js';
+import { Steps, type Step } from './steps.js';
+
+/** Production begins as the seed says, and the steps follow one by one. */
+export interface EnvironmentScenario {
+  readonly seed: number;
+  readonly log: 'slot' | 'binlog';
+  readonly steps: readonly Step[];
+}
 
 /** Milliseconds. */
-const RESTART = 40;
-const FIRST_START = 400;
-const PATIENCE = 60_000;
+const PATIENCE = 30_000;
 
 /**
- * Runs an owner and a standby at each site. It sees only handler calls, writes to the offset store, errors and `verify`, and checks:
+ * Runs the environments of one config. It sees only handler calls, writes to the stores, errors and the results of commands. With
+ * `Account`, `Service` and the operator it checks:
  *
- * - Every row since a site's set-up is handled there, and a key never skips a row.
- * - No name in the offset store is written by two sites, and an older pipeline keeps its plain name.
- * - An upgraded process of that pipeline starts only after a set-up, which the operator runs when a start asks for it.
- * - No process stops for good, and `verify` ends with `complete`.
+ * - An environment handles every row since its set-up in its key's order, and no earlier one. Only a fault excuses a repetition.
+ * - A start in the same place never asks. Anywhere else it does, and the commands that it prints for the true answer lead to delivery.
+ * - Until then it handles nothing. No environment ever changes another's offset or SQL store, and a former primary saves no offset.
+ * - The id, the key part and the offset's name last until a reset, and no two environments share them.
+ * - In the end `verify` reports `complete`, and a bookmark is still there.
  */
 export class EnvironmentWorld {
   readonly clock = new Clock();
   readonly chance: () => number;
-  readonly seen = { calls: 0, early: 0 };
-  readonly #scenario: EnvironmentScenario;
-  readonly #sites: readonly Site[];
-  readonly #offsets = new OffsetServer();
-  readonly #writers = new Map<string, Site>();
-  readonly #running = new Map<Process, Site>();
-  #isSetUp = false;
+  readonly seen = { rows: 0, calls: 0, answers: 0, skipped: 0 };
+  readonly sites: Site[] = [];
+  readonly environments: Environment[] = [];
+  /** The former primaries of a declared failover. */
+  readonly fenced = new Set<Site>();
+  /** The pipelines that each process has defined. */
+  readonly configs = new WeakMap<Machine, readonly string[]>();
+  isHandlerBroken = true;
+  isOver = false;
+
+  /** The next processes die right after this many writes each. A step sets these five. */
+  crashes: number[] = [];
+  /** Commands reach every database through one other address. */
+  usesTunnel = false;
+  keepsRestarting = false;
+  bringStoreAlong: () => void = () => undefined;
+  answered: (service: Service) => Promise<void> = () => Promise.resolve();
+
+  readonly #writers = new Map<OffsetServer, Map<string, Environment>>();
+  /** Each id and key part that has been seen. */
+  readonly #identities = new Set<string>();
   #error: Error | null = null;
 
-  constructor(scenario: EnvironmentScenario, trace?: (line: string) => void) {
-    const first = new Site(this.clock, scenario, 0, trace);
-    this.#scenario = scenario;
-    this.#sites = [first, new Site(this.clock, scenario, 1, trace)];
-    this.chance = first.chance;
+  constructor(
+    readonly scenario: EnvironmentScenario,
+    readonly trace?: (line: string) => void,
+  ) {
+    const random = new Random(~scenario.seed);
+    this.chance = () => random.unit();
+  }
+
+  get services(): Service[] {
+    return this.environments.flatMap(({ services }) => services);
   }
 
   async play(): Promise<void> {
-    const progress = { isOver: false };
-    this.clock.after(
-      0,
-      () => void Promise.all(this.#sites.map((site) => this.#run(site))).then(() => (progress.isOver = true)),
-    );
-    await this.clock.play(() => progress.isOver || this.#error !== null, 3 * PATIENCE);
+    // The product keeps this list in a global, which all simulated processes would share.
+    Object.defineProperty(globalThis, Symbol.for('strandline.defined'), {
+      configurable: true,
+      get: () =>
+        new Set((this.clock.machine && this.configs.get(this.clock.machine))?.map((name) => ({ name }))),
+    });
+    this.clock.after(0, () => void this.#run().then(() => (this.isOver = true), this.fail.bind(this)));
+    await this.clock.play(() => this.isOver || this.#error !== null, 30 * PATIENCE);
     if (this.#error !== null) throw this.#error;
-    if (!progress.isOver) throw new Error('the schedule does not end');
+    if (!this.isOver) throw new Error('the schedule does not end');
   }
 
   fail(error: Error): void {
     this.#error ??= error;
   }
 
-  #isOlder(site: Site): boolean {
-    return this.#scenario.hasOlder && site.number === 0;
+  broken(rule: string, detail: string): void {
+    this.fail(new Error(`${rule}: ${detail}`));
   }
 
-  async #run(site: Site): Promise<void> {
-    const { starts, steps } = this.#scenario;
-    site.isEarlierRelease = this.#isOlder(site);
-    if (!site.isEarlierRelease)
-      await recordSetup(site.store.store({ state: true }), PIPELINE, CONFIGURED, {
-        wasEmpty: true,
-        wasReset: false,
-      });
-    const start = site.isEarlierRelease ? 0 : FIRST_START + (starts[site.number] ?? 0);
-    for (const delay of [start, start + 30 * this.chance()]) this.#startAfter(delay, site);
-    for (const step of steps.filter((one) => one.site === site.number))
-      this.clock.after(FIRST_START + step.at, () => {
-        this.#take(step, site);
-      });
-    await site.sleep(FIRST_START + SPAN + 1);
-    this.#take({ kind: 'write', key: 'z' }, site);
-    const isDone = (): boolean => site.hasStopped || site.rows.every(({ n }) => site.handled.includes(n));
-    while (!isDone() && this.clock.now < PATIENCE) await site.sleep(100);
-    if (!isDone())
-      this.fail(new Error(`a row is lost: site ${String(site.number)} has handled ${site.handled.join()}`));
-    this.#checkOrder(site);
-    if (site.hasStopped) return;
-    await site.sleep(500);
-    const outcome = await site.runIn(this.#client(site), PATIENCE, (pipeline) => pipeline.verify());
-    if (outcome.kind !== 'done' || outcome.value.verdict !== 'complete')
-      this.fail(new Error(`verify is not complete: ${JSON.stringify(outcome)}`));
-    this.seen.calls += site.handled.length;
-  }
-
-  #client(site: Site): { process: Process; pipeline: Pipeline } {
-    const process = site.newProcess('command');
-    return { process, pipeline: site.define(process, this.#offsetsOf(process, site)) };
-  }
-
-  #checkOrder({ rows, handled }: Site): void {
-    const last = new Map<string | undefined, number>();
-    for (const n of handled) {
-      const key = rows[n]?.key;
-      if (rows.some((row) => row.key === key && row.n < n && row.n > (last.get(key) ?? -1)))
-        this.fail(new Error(`a key skips a row: ${handled.join()}`));
-      last.set(key, n);
-    }
-  }
-
-  #take({ kind, key }: Pick<Step, 'kind' | 'key'>, site: Site): void {
-    const { database } = site;
-    const processes = [...this.#running].flatMap(([process, at]) => (at === site ? process : []));
-    site.say(() => `site ${String(site.number)}: ${kind} ${key}`);
-    // A pipeline that has recovered from an early gap has no excuse at the next one.
-    if (kind === 'lose log' || kind === 'failover')
-      site.hadEarlyGap = site.hasStopped || site.handled.length === 0;
-    if (kind === 'write') {
-      site.rows.push(...database.commit([{ key, fate: 'ok' }], this.clock.wall));
-      this.seen.early += Number(processes.length === 0);
-    } else if (kind === 'failover') database.promote(database.standby());
-    else if (kind === 'lose log') database.loseLog();
-    else if (kind === 'lose offsets') this.#offsets.lose();
-    else {
-      if (kind === 'deploy' && this.#isOlder(site)) site.isEarlierRelease = !site.isEarlierRelease;
-      if (processes[0] !== undefined) this.#kill(processes[0], site);
-    }
-  }
-
-  #startAfter(delay: number, site: Site): void {
-    this.clock.after(delay, () => {
-      const process = site.newProcess(`site ${String(site.number)}`);
-      const pipeline = site.define(process, this.#offsetsOf(process, site));
-      const needsSetup = this.#isOlder(site) && !site.isEarlierRelease;
-      const started = (): void => {
-        if (needsSetup && !this.#isSetUp) this.fail(new Error('an upgraded process starts without a set-up'));
-      };
-      const failed = (error: unknown): void => {
-        if (error instanceof StrandlineError && error.transient) this.#kill(process, site);
-        else if (needsSetup && String(error).includes('is not set up for this one'))
-          void this.#setUp(site).then(() => {
-            this.#kill(process, site);
-          });
-        else if (!exempt('earlyGap', site.hadEarlyGap && String(error).includes('The log no longer has')))
-          this.fail(new Error(`the pipeline stops: ${String(error)}`));
-        else if (String(error).includes('repair was refused')) site.hasStopped = true;
-        else this.#kill(process, site);
-      };
-      this.#running.set(process, site);
-      this.clock.answer(process, 0, () => {
-        Promise.all([pipeline.finished, pipeline.start().then(started)]).catch(failed);
-      });
+  sleep(delay: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.clock.after(delay, resolve);
     });
   }
 
-  /** If it fails, the next start asks again. */
-  async #setUp(site: Site): Promise<void> {
-    this.#isSetUp = true;
-    await site.runIn(this.#client(site), PATIENCE, async (pipeline) =>
-      internalsOf(pipeline)?.confirmSetup?.(),
+  /** The environment that has saved each name in an offset store. */
+  writersIn(offsets: OffsetServer): Map<string, Environment> {
+    const writers = this.#writers.get(offsets) ?? new Map<string, Environment>();
+    this.#writers.set(offsets, writers);
+    return writers;
+  }
+
+  /** Does the work in the client's process, which then ends unless it `stays`. Resolves with the refusal, or null. */
+  async run(
+    client: Client,
+    work: (client: Client) => Promise<unknown>,
+    stays = false,
+  ): Promise<StrandlineError | 'killed' | null> {
+    const { process, site } = client;
+    const end: { error?: unknown } = {};
+    this.clock.answer(process, 0, () => {
+      work(client).then(
+        () => (end.error = null),
+        (error: unknown) => (end.error = error),
+      );
+    });
+    await this.until(
+      () => 'error' in end || process.isDead,
+      'a command hangs',
+      () => process.name,
+      10,
     );
+    if (!('error' in end)) return 'killed';
+    const { error } = end;
+    process.isDead ||= !stays;
+    site.say(() => `${process.name} ends: ${String(error)}`);
+    if (error === null || (error instanceof StrandlineError && error.code !== 'INVARIANT'))
+      return error as StrandlineError | null;
+    throw new Error(`an unexpected error: ${String(error as Error)}`, { cause: error });
   }
 
-  #kill(process: Process, site: Site): void {
-    process.isDead = true;
-    if (this.#running.delete(process)) this.#startAfter(RESTART, site);
+  async until(isMet: () => boolean, rule: string, detail: () => string, every = 50): Promise<void> {
+    for (const end = this.clock.now + PATIENCE; !isMet(); await this.sleep(every))
+      if (this.clock.now > end) throw new Error(`${rule}: ${detail()}`);
   }
 
-  #offsetsOf(process: Process, site: Site): OffsetStore {
-    const written = (name: string): string => {
-      if ((this.#writers.get(name) ?? site) !== site)
-        this.fail(new Error(`two sites share an offset: ${name}`));
-      if (this.#isOlder(site) && name !== PIPELINE)
-        this.fail(new Error(`an offset changes its name: ${name}`));
-      this.#writers.set(name, site);
-      return name;
-    };
-    return process.remote({ code: 'OFFSETS_UNAVAILABLE', failing: () => 0 }, (): OffsetStore => {
-      const { store } = this.#offsets;
-      return {
-        ...store,
-        claim: (name, ...rest) => store.claim(written(name), ...rest),
-        commit: (name, offset) => store.commit(written(name), offset),
-        replace: (name, ...rest) => store.replace(written(name), ...rest),
-      };
+  /** Writes a row, and waits until each pipeline has delivered all that it can. The operator answers its question meanwhile. */
+  async settle({ site, services }: Environment, except: readonly string[] = WAITING): Promise<void> {
+    for (const service of services) {
+      const lacking = (): number | undefined => service.account.lacking(site.rows, except)?.n;
+      do {
+        if (service.question !== null) await answer(service, service.question);
+        site.write('z');
+        const isDone = (): boolean =>
+          service.question !== null || (!service.mustAsk && lacking() === undefined);
+        await this.until(
+          isDone,
+          'a row is lost',
+          () => `${site.address} ${service.name}, row ${String(lacking())}`,
+        );
+      } while (service.question !== null);
+      service.truth = null;
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { seed, steps } = this.scenario;
+    for (const step of [{ kind: 'begin', seed } as const, ...steps]) {
+      await new Steps(this, step.seed).take(step.kind);
+      [this.crashes, this.usesTunnel] = [[], false];
+      // An owner notices a store that has gone back when it next saves, and must have got over that before the next step.
+      for (const pause of [300 + 1_200 * this.chance(), 100]) {
+        await Promise.all(this.environments.map((one) => this.settle(one)));
+        await this.sleep(pause);
+      }
+      for (const service of this.services) {
+        service.account.recovered(service.environment.site.rows);
+        await this.#checkIdentity(service);
+      }
+    }
+    this.isHandlerBroken = false;
+    await Promise.all(this.environments.map((one) => this.#finish(one)));
+  }
+
+  #checkIdentity(service: Service): Promise<void> {
+    return succeed(service, async ({ options }) => {
+      const { id = '', keyPart = null } = (await configure(options).environment?.identity()) ?? {};
+      const identity = `${id} ${String(keyPart)}`;
+      if ((keyPart === null) !== service.hasPlainName)
+        this.broken('the idempotency keys are wrong', identity);
+      if (identity !== (service.identity ?? identity)) this.broken('an identity changes', identity);
+      for (const part of service.identity === null ? [id, keyPart ?? id + ' plain'] : []) {
+        if (this.#identities.has(part)) this.broken('two environments share an identity', part);
+        this.#identities.add(part);
+      }
+      service.identity = identity;
     });
+  }
+
+  async #finish(environment: Environment): Promise<void> {
+    const { services, site } = environment;
+    for (const service of services)
+      await succeed(service, async ({ pipeline }) => [
+        await pipeline.control.release('held'),
+        await pipeline.retryAll(),
+      ]);
+    await this.settle(environment, []);
+    await this.sleep(500);
+    this.seen.rows += site.rows.length;
+    for (const service of services) {
+      this.seen.skipped += site.rows.length - service.account.handled.size;
+      await succeed(service, async ({ pipeline }) => {
+        if (service.hasBookmark && (await pipeline.bookmarks.list()).length !== 1)
+          this.broken('a bookmark is lost', site.address);
+        // The history went with a lost store.
+        const report = service.hasLostStore ? null : await pipeline.verify();
+        if (report !== null && report.verdict !== 'complete')
+          this.broken('verify is not complete', JSON.stringify(report));
+      });
+    }
   }
 }

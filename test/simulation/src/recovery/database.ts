@@ -51,6 +51,8 @@ const FIRST_COMMIT = 900;
 export class Database {
   system = 1;
   timeline = 1;
+  /** Further fields of its identity. */
+  names: SourceIdentity = {};
   contents: Contents = {
     log: [],
     table: new Map(),
@@ -88,7 +90,7 @@ export class Database {
   get identity(): SourceIdentity {
     const timeline = String(this.timeline);
     const server = this.#setup.log === 'binlog' && { server: `${String(this.system)}.${timeline}` };
-    return { source: 'simulated', system: String(this.system), timeline, ...server };
+    return { source: 'simulated', system: String(this.system), timeline, ...server, ...this.names };
   }
 
   /** The log has everything after this point; null for a pipeline without a slot. */
@@ -180,6 +182,13 @@ export class Database {
   standby(): Contents {
     const { log, table, slots } = this.contents;
     return { ...this.contents, log: [...log], table: new Map(table), slots: new Map(slots) };
+  }
+
+  /** Becomes a copy of another database's disk. */
+  copy(from: Database): void {
+    [this.system, this.timeline, this.names] = [from.system, from.timeline, from.names];
+    [this.contents, this.#rows] = [from.standby(), from.#rows];
+    for (const [timeline, point] of from.#forks) this.#forks.set(timeline, point);
   }
 
   /** Returns the rows that the standby lacks. */

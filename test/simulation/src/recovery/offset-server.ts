@@ -34,6 +34,13 @@ export class OffsetServer {
     };
   }
 
+  /** `OffsetStore.remove`, which `store` lacks. */
+  remove(pipeline: string): Promise<void> {
+    const change = async (store: PipelineOffsets): Promise<void> => store.remove?.(pipeline);
+    this.#changes.push(change);
+    return change(this.#current);
+  }
+
   lose(): void {
     this.#rebuild([]);
     this.#replaced.clear();

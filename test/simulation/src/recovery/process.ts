@@ -14,7 +14,7 @@ export interface Link {
   /** The share of calls that are lost, or applied without a reply. */
   readonly failing: () => number;
   /** Called on the server after each call. */
-  readonly served?: (method: string) => void;
+  readonly served?: (method: string, args: readonly unknown[]) => void;
 }
 
 /** Methods that return another part of a store, and methods that need no server. */
@@ -111,7 +111,7 @@ export class Process implements Machine {
     return (...args: unknown[]) =>
       this.call(link, () => {
         const result = invoke(...args);
-        link.served?.(method);
+        link.served?.(method, args);
         return result;
       });
   }
