@@ -88,7 +88,10 @@ export async function main(args: readonly string[], given?: Streams): Promise<Ex
     if (!(error instanceof CommanderError)) throw error;
     return error.exitCode === 0 ? await print(answer, streams) : exitCodes.usage;
   } finally {
-    if (given !== undefined) setInvocation(undefined);
+    if (given !== undefined) {
+      setInvocation(undefined);
+      (await import('./config/dotenv.js')).unloadEnvFile();
+    }
   }
 }
 

@@ -101,7 +101,7 @@ describe('on MySQL', { timeout: 120_000 }, () => {
       const first = await project.init(admin, '--role', role, '--json');
       const [, option = ''] = /set (\w+: '\w+') (?:in|on) /.exec(first.stdout) ?? [];
       project.rewrite('source: mysql({', `$&\n    ${option},`);
-      expect((await project.init(admin, '--role', role)).stdout).toContain('The setup is finished.');
+      expect(await project.command('setup', '--url', admin)).toMatchObject({ code: 0 });
     },
   );
 

@@ -45,7 +45,10 @@ describe('a limit that awaits a restart', { timeout: 120_000 }, () => {
       canStart: false,
       steps: [{ by: 'a restart of the server', done: false }],
     });
-    expect(await project.runInit('--url', url, '--apply')).toMatchObject({ code: 0, stdout: NOT_FINISHED });
+    expect(await project.init(url, '--name', 'orders', '--force')).toMatchObject({
+      code: 0,
+      stdout: NOT_FINISHED,
+    });
   });
 
   test('also without the checks, the exit code is 1', async () => {

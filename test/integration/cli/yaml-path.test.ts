@@ -136,7 +136,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s, with the YAML that init wr
     receiver.version = 'new';
     expect(await ends(1, 'rebuild', '--key', 'a', '--yes', ...DOTENV)).toContain('add clearsOnRebuild: true');
     declare();
-    expect(await ends(0, ...init, '--apply')).toMatch(/strandline.yaml is kept[^]*The setup is finished/);
+    expect(await ends(2, ...init, '--apply')).toMatch(/strandline.yaml exists[^]*strandline setup/);
 
     // The option changes no replay, not even one that would be refused with a hook.
     receiver.requests.length = 0;

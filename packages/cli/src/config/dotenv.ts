@@ -80,6 +80,12 @@ export async function loadEnvFile(file: string, warn: Warn): Promise<void> {
   }
 }
 
+/** Ends a command that shares its process, so that the next one does not take this file's variables for exported ones. */
+export function unloadEnvFile(): void {
+  for (const name of loaded) Reflect.deleteProperty(process.env, name);
+  loaded.clear();
+}
+
 function textOf(file: string): string {
   try {
     return readTextFile(file);

@@ -208,9 +208,11 @@ export class Setup {
 
   /**
    * A test calls `setup()` on an empty outbox and never stops the pipeline, so a connection to Redis would keep its process alive. A
-   * pipeline of an earlier release loses nothing by that: its start still asks for the command.
+   * pipeline of an earlier release loses nothing by that: its start still asks for the command. `init` often runs before there is a Redis,
+   * and leaves the questions to its checks.
    */
   async #mayAskOffsets(choice: Choice): Promise<boolean> {
+    if (this.#target.approved !== undefined) return false;
     if (this.hasOffset !== undefined) return true;
     return !(await this.#target.server.isEmpty(tablesOf(choice)).catch(() => true));
   }

@@ -116,6 +116,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/delivery/newcomer',
     tests: ['a new user on postgres', 'a new user on mysql'],
   },
+  'init beside a config': {
+    file: 'integration/cli/init-existing-config',
+    tests: ['init on postgres loads no config', 'init on postgres continues beside its own config'],
+  },
   "the manual's examples": {
     file: 'integration/guides/short-path',
     tests: ["the README's program", 'the guides of the short path'],
