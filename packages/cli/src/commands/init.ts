@@ -58,7 +58,9 @@ export function addInit(program: Command, runner: CommandRunner): void {
       try {
         const [id, ...others] = new Set(ids);
         if (others.length > 0) throw compositeIdError();
-        await init(id === undefined ? options : { ...options, id }, streams);
+        await init(id === undefined ? options : { ...options, id }, streams, async (...args) =>
+          (await import('../setup/apply-plan.js')).applyPlan(...args),
+        );
       } catch (error) {
         streams.stderr.write(describeError(error, { verbose: options.verbose === true }));
         runner.exitCode =

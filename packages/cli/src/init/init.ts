@@ -8,7 +8,6 @@ import { styled } from '../output/escaping.js';
 import { colorsFor, notify, written, type Streams } from '../output/streams.js';
 import { json } from '../output/text.js';
 import { needsFlag } from './application.js';
-import type { Applied } from './apply.js';
 import { askTarget } from './ask-target.js';
 import { chooseConfigFile, isSameConfig, keepConfig, type ConfigFile } from './config-file.js';
 import { parseTarget } from './connection-url.js';
@@ -17,13 +16,14 @@ import { valueIn } from './env-text.js';
 import { loginAt, roleAt, withSuffix } from './login-suffix.js';
 import { answersOf, applyCommand, installCommand, nextCommands, setupCommand } from './next-commands.js';
 import { DEFAULT_CONFIG_FILE, DEFAULT_ENV_FILE, type InitOptions } from './options.js';
-import { planInit, propose, type Proposal } from './plan.js';
+import { planInit, propose, type InitPlan, type Proposal, type WrittenConfig } from './plan.js';
 import {
   failuresOf,
   isOfDatabase,
   isOutstanding,
   isProved,
   reportOf,
+  type Applied,
   type Checks,
   type InitReport,
 } from './report.js';
@@ -44,6 +44,7 @@ import { excludeFromBuild, ignoreOffsets, writeConfig, writeEnvFile } from './wr
 export async function init(
   flags: InitOptions,
   streams: Streams,
+  applyPlan: (plan: InitPlan, config: WrittenConfig, password: string | null) => Promise<Applied>,
   asker: Asker | null = flags.json === true ? null : terminalAsker(streams),
 ): Promise<void> {
   const out = chooseConfigFile(flags);
@@ -105,7 +106,6 @@ export async function init(
 
   let applied: Applied = { steps, checks: null, starts: [] };
   if (runs || flags.apply === true) {
-    const { applyPlan } = await import('./apply.js');
     const values = valuesOf(login, variable, connection, files, variables);
     const config = { text: planned.config.text, variable, values };
     applied = await applyPlan(plan, config, variables.password);

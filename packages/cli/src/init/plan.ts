@@ -1,5 +1,4 @@
 import type { ConnectionTarget, Step, StorePlace, TableFacts } from '@strandline/source-kit/setup';
-import { planSteps, type Surveyed } from '../setup/plan.js';
 import { inboxSteps, outboxAccess } from './application.js';
 import type { Asker } from './asker.js';
 import { decide, pipelineNameOf, type Decision } from './decide.js';
@@ -7,6 +6,7 @@ import { withSamples } from './guess/guess.js';
 import { openDatabase } from './open-database.js';
 import type { InitOptions } from './options.js';
 import { savedIdentity } from './saved-identity.js';
+import { planSteps, type Surveyed } from './steps.js';
 
 /** What `init` is going to write. */
 export interface Proposal extends Surveyed {
@@ -19,6 +19,15 @@ export interface InitPlan extends Proposal {
   readonly steps: readonly Step[];
   /** Sentences with the statements that the application may need on the outbox, and that are left to the user. */
   readonly accessNotes: readonly string[];
+}
+
+/** The config that `init` has written. */
+export interface WrittenConfig {
+  readonly text: string;
+  /** From which it takes the role's URL. */
+  readonly variable: string;
+  /** The values of its variables. That of the role's URL is missing if its password is unknown. */
+  readonly values: ReadonlyMap<string, string>;
 }
 
 /**

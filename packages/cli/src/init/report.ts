@@ -77,6 +77,16 @@ export interface Checks {
   readonly findings: readonly ComponentFinding[];
 }
 
+/** The outcome of `--apply`. */
+export interface Applied {
+  readonly steps: readonly ReportedStep[];
+  readonly checks: Checks | null;
+  /** Sentences that say where the first start will begin. */
+  readonly starts: readonly string[];
+  /** Why the set-up has stopped. It is thrown once the steps that have run are reported. */
+  readonly error?: Error;
+}
+
 export interface ReportedStep extends Step {
   readonly done: boolean;
 }

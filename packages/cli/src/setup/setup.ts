@@ -3,8 +3,8 @@ import {
   MOVED_HERE,
   shortError,
   strandline,
-  StrandlineError,
   type InboxNeeds,
+  type StrandlineError,
 } from '@strandline/core';
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import {
@@ -32,9 +32,9 @@ import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { savedIdentity } from '../init/saved-identity.js';
+import { outboxesOf, planSteps, type Surveyed } from '../init/steps.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
-import { outboxesOf, planSteps, type Surveyed } from './plan.js';
 import type { SetupOptions, SetupReport } from './report.js';
 import { resetPipeline } from './reset.js';
 import { doubtOf, judgeFirstStart, unlessUnreachable } from './start-checks.js';

@@ -11,7 +11,7 @@ import {
   type Survey,
   type TableFacts,
 } from '@strandline/source-kit/setup';
-import { tableText } from '../init/table-text.js';
+import { tableText } from './table-text.js';
 
 /** A database, as its administrator sees it. */
 export interface Surveyed {

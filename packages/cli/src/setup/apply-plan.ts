@@ -3,35 +3,17 @@ import { listTables } from '@strandline/source-kit';
 import { hasPassword, type Choice } from '@strandline/source-kit/setup';
 import { backquoteName, backquoteTable } from '@strandline/sql';
 import type { ComponentFinding } from '../inspect/examine.js';
-import { Setup } from '../setup/setup.js';
-import { examineStarts } from '../setup/start-checks.js';
-import { configuredOf } from './configured.js';
-import { parseTarget } from './connection-url.js';
-import { generatedPipeline } from './generated-pipeline.js';
-import { openDatabase } from './open-database.js';
-import type { InitPlan } from './plan.js';
-import type { Checks, ReportedStep } from './report.js';
-import { tableText } from './table-text.js';
+import { configuredOf } from '../init/configured.js';
+import { parseTarget } from '../init/connection-url.js';
+import { generatedPipeline } from '../init/generated-pipeline.js';
+import { openDatabase } from '../init/open-database.js';
+import type { InitPlan, WrittenConfig } from '../init/plan.js';
+import type { Applied } from '../init/report.js';
+import { tableText } from '../init/table-text.js';
+import { Setup } from './setup.js';
+import { examineStarts } from './start-checks.js';
 
-/** The config that `init` has written. */
-interface WrittenConfig {
-  readonly text: string;
-  /** From which it takes the role's URL. */
-  readonly variable: string;
-  /** The values of its variables. That of the role's URL is missing if its password is unknown. */
-  readonly values: ReadonlyMap<string, string>;
-}
-
-export interface Applied {
-  readonly steps: readonly ReportedStep[];
-  readonly checks: Checks | null;
-  /** Sentences that say where the first start will begin. */
-  readonly starts: readonly string[];
-  /** Why the set-up has stopped. It is thrown once the steps that have run are reported. */
-  readonly error?: Error;
-}
-
-/** Gives the plan to `Setup`, and then runs its checks as the pipeline's role. Unlike `setup`, it does so while manual steps remain. */
+/** Gives the plan of `init` to `Setup`, and then runs its checks as the pipeline's role. Unlike `setup`, it does so while manual steps remain. */
 export async function applyPlan(
   plan: InitPlan,
   { text, variable, values }: WrittenConfig,
