@@ -145,6 +145,7 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   const isDeclared = stored.setUp?.wasReset === true;
   const all = isDeclared ? [] : await findOffsets(around, here);
   const own = await withFits(here, all, ({ pipeline }) => pipeline === name);
+  // An earlier release's offset without a store, or a store that was lost here.
   const fitting = own.find(({ fit }) => fit === 'fits');
   if (fitting !== undefined)
     return {
@@ -161,21 +162,23 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   const unexplained = own.filter(
     ({ fit, savedAt }) => fit === 'other server' || savedAt < (record.checkedAt ?? Infinity),
   );
-  const candidate = unexplained.find(
+  const [candidate, second] = unexplained.filter(
     ({ fit, identity }) =>
       fit === 'other server' ||
       (fit === 'other cluster' && records.canStore && recordsOf(identity).ownerAddress === here.address) ||
       (fit === 'other database' && databaseIn(identity) === databaseIn(here.seed.identity)),
   );
   if (candidate !== undefined)
-    // Without id lists the offset's name has no random part, so a reset would find the candidate under it.
     return {
       ...isNew,
-      candidate,
+      // Of two, one may be that of a copy which was reset.
+      ...(second === undefined && { candidate }),
+      // Without id lists the offset's name has no random part, so a reset would find the candidate under it.
       isElsewhere: !records.canStore,
-      doubt: ask.lostOrRecreated(around, here, candidate, candidate.fit),
+      doubt: ask.lostOrRecreated(around, here, candidate, second === undefined),
     };
   if (!records.canStore) return isNew;
+  // A pipeline without a SQL store has lost its offset.
   if (
     !isDeclared &&
     stored.record === null &&
@@ -184,6 +187,7 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   )
     return { ...isNew, scope: PLAIN, doubt: records.isBuiltIn ? ask.notSetUp(around) : null };
 
+  // A move that has left the store behind.
   const namesake = unexplained.find(({ fit }) => fit === 'other cluster');
   const isOfName = ({ pipeline, identity }: FoundOffset): boolean =>
     pipeline !== name && databaseIn(identity) === databaseIn(here.seed.identity);
@@ -200,6 +204,7 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
       doubt: ask.newOrMoved(around, namesake),
     };
 
+  // A rename.
   const isConsumer = record.isConsumer === true || around.startsEarlier;
   const storeless = others.filter((one) => one.fit === 'fits' && ask.hadNoStore(one));
   const former = isConsumer ? undefined : await formerName(around, here, storeless);

@@ -112,7 +112,9 @@ export class RecordedEnvironment implements Environment {
     if (scope === undefined) throw doubt.error;
     await moveOffset(this.#around, decision, scope);
     const place = { seed: here.seed, addresses: [here.address], server: here.runningServer };
-    await this.#store({ ...decision, scope }, { ...record, ...place, isProvisional: true });
+    // The other pipelines of a database that has come without its SQL store must still ask.
+    const alone = candidate && { isAlone: true };
+    await this.#store({ ...decision, scope }, { ...record, ...place, ...alone, isProvisional: true });
     return true;
   }
 

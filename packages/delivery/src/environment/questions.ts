@@ -142,20 +142,29 @@ export function hadNoStore({ scope, identity }: FoundOffset): boolean {
   return scope === PLAIN && recordsOf(identity).checkpoint === undefined;
 }
 
-export function lostOrRecreated(around: Surroundings, here: Here, offset: FoundOffset, fit: Fit): Doubt {
+/** @param isOnlyOne no other offset could be this database's, so a declared failover may continue from this one */
+export function lostOrRecreated(
+  around: Surroundings,
+  here: Here,
+  offset: FoundOffset & { readonly fit: Fit },
+  isOnlyOne: boolean,
+): Doubt {
   const { name, offsets } = around;
   const hasStore = !hadNoStore(offset);
+  const resume = isOnlyOne
+    ? DECLARE
+    : advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. Several offsets could be its own, so every row is delivered again.`;
   return doubt(
     'unknown',
-    `The SQL store has no record of the pipeline ${name}, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, fit)} A first start would skip the undelivered rows.`,
+    `The SQL store has no record of the pipeline ${name}, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, offset.fit)} A first start would skip the undelivered rows.`,
     question(
       'Was the SQL store lost, or the database recreated?',
-      [MOVED_HERE, hasStore ? bringStoreAlong(around, offset) : DECLARE],
+      [MOVED_HERE, hasStore ? bringStoreAlong(around, offset) : resume],
       ...(around.records.canStore
         ? [NO_COPY, [COPY, resetting(name)] as const]
         : [[COPY, 'give it its own keyPrefix or directory for the offsets.'] as const]),
       ...(hasStore
-        ? [["it is the pipeline's database, and the store is lost for good", DECLARE] as const]
+        ? [["it is the pipeline's database, and the store is lost for good", resume] as const]
         : []),
     ),
   );
