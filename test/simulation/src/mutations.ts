@@ -1497,6 +1497,12 @@ const environments: readonly Mutation[] = [
     becomes: 'false',
   },
   {
+    name: 'the line of an empty outbox hides that the environment was called new',
+    file: 'recovery/first-start/setup-record.js',
+    line: 'ledger.get(SET_UP)?.wasReset !== true',
+    becomes: 'ledger.get(SET_UP)?.wasEmpty !== true',
+  },
+  {
     name: 'a first start skips the rows since the set-up',
     file: 'recovery/first-start/rows-since-setup.js',
     line: 'join.rows - counts.pending - counts.preexisting',

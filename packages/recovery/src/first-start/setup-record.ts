@@ -102,14 +102,15 @@ export async function recordSetup(
   const isPlanned =
     earlier?.offset !== undefined && !(isSnapshot && unseenTables(earlier, database).length > 0);
   const isKept = earlier !== null && (!(wasEmpty || isSnapshot) || isPlanned);
+  const note = ledger.get(SET_UP);
+  const isDeclared = wasReset || note?.wasReset === true;
   if (!isKept && isSnapshot) {
     // This line lists no row, and holds for any table. Only in an empty outbox does it also show that the environment is new.
-    const note = ledger.get(SET_UP);
     if (wasEmpty || note?.wasEmpty === true)
-      await ledger.set(SET_UP, { tables, wasEmpty: true, wasReset: wasReset || note?.wasReset === true });
+      await ledger.set(SET_UP, { tables, wasEmpty: true, wasReset: isDeclared });
     else await ledger.set(LINE, { tables });
   } else if (!isKept && wasEmpty) {
-    await ledger.set(SET_UP, { tables, wasEmpty, wasReset, found });
+    await ledger.set(SET_UP, { tables, wasEmpty, wasReset: isDeclared, found });
     if (ledger.has(LINE)) await removeExistingRows(ledger);
   } else if (earlier !== null && reader?.isBinding !== true && unseenTables(earlier, database).length > 0) {
     // The earlier line does not cover a table that the config has now. It is removed, and the caller tells the user
@@ -128,8 +129,8 @@ export async function recordSetup(
     await amendLine(ledger, { found: { ...earlier.found, stamps: accepted, isNew } });
   }
   ledger = await read();
-  if (wasReset && ledger.get(SET_UP)?.wasEmpty !== true)
-    await ledger.set(SET_UP, { tables, wasEmpty: false, wasReset });
+  if (wasReset && ledger.get(SET_UP)?.wasReset !== true)
+    await ledger.set(SET_UP, { tables, wasEmpty: false, ...ledger.get(SET_UP), wasReset });
   if (lineIn(ledger) === null && reader?.mayDraw !== undefined && (await reader.mayDraw()))
     await recordExistingRows(lists, pipeline, { tables, found }, reader);
   const line = lineIn(await read());

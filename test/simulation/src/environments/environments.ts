@@ -23,6 +23,7 @@ export const environments = new Simulation<EnvironmentScenario>({
       name: "a repair that is not confirmed runs in a copy with production's SQL store",
       scenario: scenarioOf(256),
     },
+    { name: 'an environment is called new after rows have followed its set-up', scenario: scenarioOf(45) },
   ],
   scenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),

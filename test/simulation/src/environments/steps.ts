@@ -404,6 +404,8 @@ export class Steps {
     const errors = await Promise.all(attempts);
     if (errors.some((error) => error !== null))
       await succeed(service, (client) => setUp(service, client, [...flags, '--new-environment']));
+    // A deploy repeats the set-up, without the answer.
+    if (errors.some((error) => error !== null)) await succeed(service, (client) => setUp(service, client));
     if (!isNamesake || work === null) service.truth = null;
     await work;
   }
