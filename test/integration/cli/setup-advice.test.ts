@@ -276,7 +276,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
   );
 
   test.runIf(kind === 'mysql')(
-    "an environment that has shared production's pipeline is asked, and starts its own",
+    "an environment that has shared production's pipeline is refused, and starts its own at a set offset",
     async () => {
       const [live, staging] = [
         await created(server, 'shared', ['orders'], 1),
@@ -294,9 +294,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
       await live.ready();
       await live.pay(3);
       const asked = await staging.setup();
-      expect(asked.code).toBe(1);
-      const [, command = ''] = /has only shared .*: run `strandline ([^`]+)`/.exec(asked.stdout) ?? [];
-      expect(await staging.ask(...command.split(' '), '--yes')).toMatchObject({ code: 0 });
+      expect([asked.code, asked.stdout]).toEqual([1, expect.stringContaining('MYSQL_OFFSET_MISSING')]);
+      expect(await staging.ask('offsets', 'set', 'now', '--yes')).toMatchObject({ code: 0 });
       await staging.delivers(12, { orders: [12] });
       await live.delivers(4, { orders: [3, 4] });
     },

@@ -87,7 +87,9 @@ describe.each(releases('postgres-environments'))('environments of release %s', (
         });
         await expect(staging.start()).rejects.toMatchObject({
           code: 'PIPELINE_IDENTITY',
-          message: expect.stringContaining(`the URL with the database ${DATABASE}`) as string,
+          message: expect.stringMatching(
+            `belongs to the database ${DATABASE}\\b.*leads to the database staging`,
+          ) as string,
         });
       });
   });

@@ -242,8 +242,9 @@ export class Setup {
         this.#notes.push(
           `The pipeline ${one.name} has run with an earlier release, and keeps its offset. If it has run without deadLetters, stop all of its processes before you start a new one.`,
         );
-      } else if (doubt !== null) this.refusals.set(one.name, doubt.error);
-      else if (move && (await judgeFirstStart(one)) === 'first') this.refusals.set(one.name, move.error);
+      } else if (doubt?.kind === 'unknown') this.#withholdLine(one, doubt.error);
+      else if (doubt !== null) this.refusals.set(one.name, doubt.error);
+      else if (move && (await judgeFirstStart(one)) === 'first') this.#withholdLine(one, move.error);
       else {
         const isConsumer = flags.includes('--new-consumer') || wasReset.has(one);
         const request = {
@@ -276,16 +277,22 @@ export class Setup {
     const request = { ...answers, mayDraw: approved === undefined ? mayDraw : undefined };
     const { notes, record } = await noteFirstStart(one, choice, { admin, knowsLogin }, request);
     if (record === null || start.hasRun || (await this.hasOffset?.(one.pipeline)) === true) return;
-    if (this.refusals.has(one.name)) {
-      this.#notes.push(
-        `Nothing was recorded for the first start of ${one.name}, because the existing rows may be waiting events.`,
-      );
+    const refusal = this.refusals.get(one.name);
+    if (refusal !== undefined) {
+      this.#withholdLine(one, refusal);
       return;
     }
     this.#notes.push(...notes);
     if (record === 'failed') this.refusals.set(one.name, null);
     else if (record.existing !== null)
       this.#notes.push(...(await forecastOf(one, record.stamps, outboxesOf(survey, choice), server)));
+  }
+
+  #withholdLine({ name }: Configured, refusal: Error | null): void {
+    this.refusals.set(name, refusal);
+    this.#notes.push(
+      `Nothing was recorded for the first start of ${name}, because the existing rows may be waiting events.`,
+    );
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {

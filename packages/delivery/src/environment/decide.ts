@@ -73,7 +73,10 @@ async function withRecord(
   // An owner of 0.7.0 keeps the running server only in the offset.
   const place = ownerServer === here.runningServer ? { ...record, server: ownerServer } : record;
   const fit = await fitWith(around, here, place, checkpoint);
-  if (fit !== 'fits')
+  // A former primary may have the record of its successor. Its question has a further answer.
+  const isFormer =
+    fit === 'other server' && isFenced(offset?.identity ?? {}, here.address, here.runningServer);
+  if (fit !== 'fits' && !isFormer)
     return { ...found, isElsewhere: true, doubt: ask.movedOrCopied(around, here, record, fit) };
   if (offset !== null && (await hasMovedAway(here, stored, offset)))
     return { ...found, isElsewhere: true, doubt: ask.movedAway(around, offset.identity) };
