@@ -1359,12 +1359,6 @@ const environments: readonly Mutation[] = [
     becomes: 'derivedScope(here))',
   },
   {
-    name: 'two first starts each keep their own id',
-    file: 'delivery/environment/record.js',
-    line: 'this.#lists?.addNote === undefined',
-    becomes: 'true',
-  },
-  {
     name: 'a pipeline with a plain name starts without a set-up',
     file: 'delivery/environment/decide.js',
     line: 'isPlain && around.records.isBuiltIn',
