@@ -169,7 +169,9 @@ export function environmentError({
   keep,
 }: ForeignRecords): InboxError {
   const who =
-    others.length === 0 ? 'with a release up to 0.7.0' : `(${others.map((one) => `${one}…`).join(', ')})`;
+    others.length === 0
+      ? '(running a release up to 0.7.0)'
+      : `(${others.map((one) => `${one}…`).join(', ')})`;
   return new InboxError(
     'INBOX_ENVIRONMENT',
     `The inbox connects to the database ${database}, where another environment of the pipeline ${pipeline} ${who} has recorded effects in ${table}.`,
