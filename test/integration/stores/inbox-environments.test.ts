@@ -11,7 +11,6 @@ import {
   type InboxOptions,
   type OutboxEvent,
   type Pipeline,
-  type PipelineOptions,
 } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { increment, InboxDatabase } from '../shared/inbox-database.js';
@@ -40,8 +39,9 @@ class Environment implements AsyncDisposable {
       source: this.db.isPostgres ? postgres(source) : mysql(source),
       offsets: memoryOffsets({ storage: this.#storage }),
       log: new TestLog(),
+      handle: () => undefined,
       ...options,
-    } as PipelineOptions);
+    });
   }
 
   /** Runs the pipeline for two new events. Rejects if it fails. */
@@ -137,7 +137,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
         await using live = await Environment.create(kind);
         await using staging = await Environment.create(kind);
         await live.deliver(on(staging.db));
-        await live.reset({ handle: () => undefined });
+        await live.reset({});
         await live.deliver({ handle: inboxOn(staging.db, { severalEnvironments: true }) });
         await staging.reset(on(staging.db));
         expect(await staging.db.records('strandline_inbox')).toBe(0);
