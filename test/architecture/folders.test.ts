@@ -29,8 +29,6 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/delivery/src':
     '* commands runners environment status partitions session checkpoint dead-letters threads engine state telemetry config support',
 
-  'packages/delivery/src/identity': '* decide.ts rules facts.ts',
-
   'packages/handlers/src': 'inbox webhook relay *',
   'packages/handlers/src/inbox': '* sharing orms pools statements common',
   'packages/handlers/src/inbox/orms': '* libraries',

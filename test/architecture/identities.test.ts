@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { importsOf, root, sourceFiles } from './imports.js';
+import { root, sourceFiles } from './imports.js';
 
 const ENGINE = ['delivery', 'recovery', 'pipeline', 'cli', 'admin', 'telemetry'];
 const FIELD =
@@ -35,15 +35,4 @@ test("the engine reads a source's identity only through saved-identity.ts", () =
     rawAccess(readFileSync(file, 'utf8')).map((text) => `${path.relative(root, file)}: ${text}`),
   );
   expect(found).toEqual([]);
-});
-
-test('the rules of decide read nothing themselves', () => {
-  const folder = path.join(root, 'packages/delivery/src/identity');
-  for (const file of [path.join(folder, 'decide.ts'), ...sourceFiles(path.join(folder, 'rules'))]) {
-    expect(readFileSync(file, 'utf8'), file).not.toMatch(/\b(async|await|Promise|Date\.now|Math\.random)\b/);
-    expect(
-      importsOf(file).filter((name) => /^node:|\/timing$|\/read-/.test(name)),
-      file,
-    ).toEqual([]);
-  }
 });

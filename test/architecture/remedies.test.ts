@@ -16,8 +16,6 @@ const BEFORE_REPAIR = 'A repair follows, which delivers the rows that it passes 
 /** By file and command: why it needs no `givingUp` around it. */
 const LOSES_NOTHING: Readonly<Record<string, string>> = {
   'delivery/src/checkpoint/offset-claim.ts: offsets reset': BEFORE_SNAPSHOT,
-  'delivery/src/identity/rules/shared-environment.ts: offsets import offset.json --force':
-    'It imports the same offset.',
   'delivery/src/support/key-commands.ts: dead-letters discard --key 1': 'erase/obstacles.ts marks it.',
   'delivery/src/support/key-commands.ts: dead-letters discard --key=1': 'erase/obstacles.ts marks it.',
   'delivery/src/support/key-commands.ts: dead-letters skip --key 1': 'status/key-wait.ts marks it.',
@@ -30,7 +28,6 @@ const LOSES_NOTHING: Readonly<Record<string, string>> = {
   'postgres/src/config/remedies.ts: offsets set earliest': 'It delivers everything in the slot.',
   'recovery/src/repair/plan.ts: offsets set 1': BEFORE_REPAIR,
   'recovery/src/verify/context.ts: offsets set now': BEFORE_REPAIR,
-  'recovery/src/verify/gap-remedy.ts: offsets reset': 'The pipeline has never run in this database.',
 };
 
 /** By file: why it may spell out a command. */

@@ -33,7 +33,11 @@ test('the command exits past its table of codes only for a signal', () => {
       (file) =>
         read(`packages/cli/src/${file}`).match(/(?:\.exit\(|process\.exitCode = )(?!exitCodes\.).*/g) ?? [],
     );
-  expect(exits).toEqual(['.exit(code),', '.exit(128 + constants.signals[name]);']);
+  expect(exits).toEqual([
+    '.exit(128 + constants.signals[signal]));',
+    '.exit(code),',
+    '.exit(128 + constants.signals[name]);',
+  ]);
 });
 
 test('the latest release has programs', () => {

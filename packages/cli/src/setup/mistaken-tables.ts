@@ -4,19 +4,27 @@
  * can also be intended, so `setup` objects only if this database has such a table itself, which the config does not read.
  */
 import { formatTableName, TablePattern } from '@strandline/source-kit';
-import { SetupError, type Database } from '@strandline/source-kit/setup';
+import { SetupError, type Choice, type Database, type Step } from '@strandline/source-kit/setup';
 import { ownDatabaseOf } from '@strandline/sql';
 import type { Configured } from '../init/configured.js';
 import { shellText } from '../init/env-text.js';
 
-/** Throws `SETUP_TABLE` if the config names tables that probably belong to another environment than `database`. */
+/**
+ * Throws `SETUP_TABLE` if the config names tables that probably belong to another environment than `database`.
+ *
+ * @param choice is asked only for a config that also reads this database
+ */
 export async function refuseMistakenTables(
   { name, settings, store }: Configured,
   database: string,
-  server: Pick<Database, 'survey'>,
+  server: Pick<Database, 'survey' | 'missing'>,
+  choice: () => Choice,
 ): Promise<void> {
   const tables = await mistakenTables(settings.tables, database, server);
   if (tables.length === 0) return;
+  const isGrant = ({ text }: Step): boolean => /^grant .* on `/.test(text);
+  // The user has been given those tables on purpose, and a deploy repeats the set-up.
+  if (settings.foreignTable === undefined && !(await server.missing(choice())).some(isGrant)) return;
   const others = tables.flatMap((table) => databaseOf(table) ?? []);
   const prefix = `${formatTableName({ schema: null, name: database })}.`;
   // These edits keep the other environment's pipeline as it is: its name, its offset and its SQL store.

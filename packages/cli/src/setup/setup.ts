@@ -35,6 +35,7 @@ import { savedIdentity } from '../init/saved-identity.js';
 import { outboxesOf, planSteps, type Surveyed } from '../init/steps.js';
 import { tableText } from '../init/table-text.js';
 import { forecastOf } from './forecast.js';
+import { refuseMistakenTables } from './mistaken-tables.js';
 import type { SetupOptions, SetupReport } from './report.js';
 import { resetPipeline } from './reset.js';
 import { doubtOf, judgeFirstStart, unlessUnreachable } from './start-checks.js';
@@ -102,7 +103,7 @@ export class Setup {
       );
     const admin = await withSuffix(parseTarget(url ?? first.settings.url ?? ''));
     const server = await openDatabase(admin);
-    for (const one of pipelines) await checkNames(one, admin, server);
+    for (const one of pipelines) checkNames(one, admin);
     const survey = await server.survey(pipelines.flatMap(({ settings }) => settings.tables));
     const place = await placeOf(first.database, admin.url);
     for (const one of pipelines) await checkLogin(one, admin, place);
@@ -112,6 +113,9 @@ export class Setup {
     const notes = others.map(({ name }) => `The pipeline ${name} reads no database, and was left as it is.`);
     const choose = (one: Configured, isScript: boolean): Choice =>
       choiceOf(one, survey, roles.get(one) ?? survey.user, isScript);
+    for (const one of pipelines)
+      if (one.kind === 'mysql' && one.settings.database !== null)
+        await refuseMistakenTables(one, one.settings.database, server, () => choose(one, true));
     return new Setup(pipelines, { admin, server, place, survey, choiceOf: choose }, [
       ...survey.notes,
       ...notes,

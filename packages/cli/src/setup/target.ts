@@ -1,9 +1,8 @@
 import { databaseOf, StrandlineError, type IdentifiedDatabase, type SourceDatabase } from '@strandline/core';
-import { SetupError, type ConnectionTarget, type Database } from '@strandline/source-kit/setup';
+import { SetupError, type ConnectionTarget } from '@strandline/source-kit/setup';
 import type { Configured } from '../init/configured.js';
 import { leadsTo, mayHaveSuffix, roleAt } from '../init/login-suffix.js';
 import { createLog } from '../output/log.js';
-import { refuseMistakenTables } from './mistaken-tables.js';
 
 /* A set-up has two URLs, the administrator's and the config's. These checks keep it from acting on two environments at once. */
 
@@ -44,16 +43,11 @@ export async function roleOf(
 }
 
 /** Throws `SETUP_URL` unless the names in the config fit the administrator's database. */
-export async function checkNames(
-  configured: Configured,
-  admin: ConnectionTarget,
-  server: Database,
-): Promise<void> {
+export function checkNames(configured: Configured, admin: ConnectionTarget): void {
   const { database, settings } = configured;
   const { database: name } = settings;
   if (database.kind !== admin.protocol || (name !== null && !admin.target.endsWith(`/${name}`)))
     throw otherDatabase(configured, admin, `the ${database.kind} database ${name ?? ''}`);
-  if (name !== null && database.kind === 'mysql') await refuseMistakenTables(configured, name, server);
 }
 
 /**

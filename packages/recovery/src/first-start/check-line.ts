@@ -10,7 +10,6 @@ import {
   type IdListStore,
   type LogReaderRequest,
   type OutboxReader,
-  type Remedy,
 } from '@strandline/core';
 import { PipelineError, type PipelineConfig } from '@strandline/delivery';
 import type { StartingLine } from '../ledger/records.js';
@@ -31,13 +30,18 @@ export async function checkLine(
   line: StartingLine,
   lists: IdListStore,
 ): Promise<void> {
-  const setup = (effect: string, ...flags: string[]): Remedy =>
-    advise`run ${strandline('setup', ...flags, '--pipeline', name)}, ${AS_ADMINISTRATOR}.${effect}`;
-  const all = ['all are to be delivered', setup('', '--start', 'snapshot')] as const;
+  const all = [
+    'all are to be delivered',
+    advise`run ${strandline('setup', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}.`,
+  ] as const;
   const none = [
     'none of them is to be delivered, as in a copy',
-    givingUp(setup('', '--reset'), 'every row that is in the outbox now'),
+    givingUp(
+      advise`run ${strandline('setup', '--reset', '--pipeline', name)}, ${AS_ADMINISTRATOR}.`,
+      'every row that is in the outbox now',
+    ),
   ] as const;
+  const accept = advise`run ${strandline('setup', '--new-environment', '--pipeline', name)}, ${AS_ADMINISTRATOR}.`;
 
   const database = databaseOf(source);
   const unseen = database === undefined ? [] : unseenTables(line, database);
@@ -66,7 +70,7 @@ export async function checkLine(
     if (change === null) return;
     const same = [
       'it has the same rows under the same ids',
-      setup(' It keeps the starting line.', '--new-environment'),
+      advise`${accept} It keeps the starting line.`,
     ] as const;
     throw new PipelineError(
       'PIPELINE_IDENTITY',
@@ -94,7 +98,7 @@ export async function checkLine(
         MOVED_HERE,
         former?.storeAlong ?? advise`bring the SQL store along, and run ${strandline('verify', '--repair')}.`,
       ],
-      ['they are new events', setup(' They are then delivered.', '--new-environment')],
+      ['they are new events', advise`${accept} They are then delivered.`],
       none,
     ),
   );
