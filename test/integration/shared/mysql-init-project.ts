@@ -33,12 +33,13 @@ export class InitProject extends InitFolder {
   /** False gives it a store that supports none, so that the errors of a gap name other remedies than a repair. */
   hasHistory = true;
   #error: StrandlineError | null = null;
-  /** The server for which the last pipeline was defined. */
-  #recorded: MysqlServer;
+  /** The last server whose address was recorded, and the primary whose SQL store has that record. */
+  #recorded: readonly [MysqlServer, MysqlServer];
 
   private constructor(public primary: MysqlServer) {
     super();
-    this.server = this.#recorded = primary;
+    this.server = primary;
+    this.#recorded = [primary, primary];
   }
 
   /** It stops at a gap and at a row that cannot be delivered. */
@@ -97,10 +98,15 @@ export class InitProject extends InitFolder {
     return deadLetters({ mysql: { url }, schema: `strandline_${this.name}` });
   }
 
+  async #recordAddress(): Promise<void> {
+    const [server, primary] = this.#recorded;
+    if (this.server === server && this.primary === primary) return;
+    await recordAddress(this.store() ?? this.#storeOnPrimary(), `${this.name}-outbox`, this.url);
+    this.#recorded = [this.server, this.primary];
+  }
+
   override async define(): Promise<Pipeline> {
-    if (this.server !== this.#recorded)
-      await recordAddress(this.store() ?? this.#storeOnPrimary(), `${this.name}-outbox`, this.url);
-    this.#recorded = this.server;
+    await this.#recordAddress();
     return super.define();
   }
 
@@ -257,6 +263,7 @@ export class InitProject extends InitFolder {
   }
 
   async #run(command: string, exitCode = 0): Promise<void> {
+    await this.#recordAddress();
     const words = (command.match(/'.*'|\S+/g) ?? []).map((word) => word.replaceAll("'", ''));
     const { code, stdout, stderr } = await this.command(...words, '--config', this.copyConfig(), '--yes');
     expect(code, stdout + stderr).toBe(exitCode);
