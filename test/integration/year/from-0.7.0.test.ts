@@ -274,7 +274,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     const { code, text } = await shop.ask('current', shop.setup);
     expect([code, text]).toEqual([1, expect.stringMatching(IS_ASKED)]);
     expect(await shop.refusal()).toMatch(IS_ASKED);
-    await shop.command('current', 'verify --repair --failover');
+    await shop.command('current', 'verify --repair --failover --yes');
     await shop.start('current');
     await shop.expectEachOnce();
     expect(await shop.names()).toEqual(names);
