@@ -34,6 +34,8 @@ export class Team implements Shared, AsyncDisposable {
   redis!: RedisServer;
   readonly #releases: Pick<Releases, 'modules'>;
   readonly #servers: AsyncDisposable[] = [];
+  /** By database. A role that is named after one outlives it, and `setup` never changes a password, so the team keeps that. */
+  readonly #formerUrls = new Map<string, string>();
 
   constructor(beginning: Beginning, releases: Pick<Releases, 'modules'>, transcript: Transcript) {
     this.beginning = beginning;
@@ -81,10 +83,15 @@ export class Team implements Shared, AsyncDisposable {
     this.release = release;
   }
 
-  /** An environment for a database that exists. Its env file has the shared Redis, and no role yet. */
+  /** An environment for a database that exists. Its env file has the shared Redis, and a role only if a former one has left it. */
   add(name: string, host: DatabaseHost, database: string): Environment {
     const environment = new Environment(this, name, host, database);
     environment.setVariable('REDIS_URL', this.redis.url);
+    const url = this.#formerUrls.get(database);
+    if (url !== undefined) {
+      environment.setVariable('STRANDLINE_DATABASE_URL', url);
+      environment.relocate(host);
+    }
     environment.touch('new');
     this.environments.push(environment);
     return environment;
@@ -101,6 +108,8 @@ export class Team implements Shared, AsyncDisposable {
   async remove(environment: Environment): Promise<void> {
     await environment.stop();
     await environment.application.pause();
+    const { database, url } = environment;
+    if (url.username.endsWith(database)) this.#formerUrls.set(database, url.href);
     this.repository.fixBugs(environment.name);
     this.environments.splice(this.environments.indexOf(environment), 1);
   }
