@@ -40,14 +40,14 @@ export const FAULTS: readonly Fault[] = [
     caughtAs: /cannot follow a message/,
   },
   {
-    name: 'a pipeline that has lost its log is told to continue from now',
+    name: 'a moved database is told to reset its pipeline',
     edits: [
       [
-        /(REPAIR_STEPS\d* = advise\d*`run \$\{strandline\d*)\("verify", "--repair"\)/g,
-        '$1("offsets", "set", "now")',
+        /(\[MOVED_HERE\d*, advise\d*`run \$\{strandline\d*)\("verify", "--repair"\)/g,
+        '$1("setup", "--reset")',
       ],
     ],
-    sequence: 'mariadb: lose-log(production)',
+    sequence: 'mariadb: move(production,both,start)',
     caughtAs: /in production: .* gave up .* outside a preview or a copy/,
   },
   {

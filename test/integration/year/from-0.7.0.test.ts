@@ -274,7 +274,9 @@ describe.each<DatabaseKind>(['postgres', 'mysql'])('from 0.7.0 on %s', { timeout
     const { code, text } = await shop.ask('current', shop.setup);
     expect([code, text]).toEqual([1, expect.stringMatching(IS_ASKED)]);
     expect(await shop.refusal()).toMatch(IS_ASKED);
-    await shop.command('current', 'verify --repair --failover --yes');
+    // Without a history there is nothing to compare, which the exit code says.
+    const declared = await shop.ask('current', 'verify --repair --failover --yes');
+    expect([declared.code, declared.text]).toEqual([5, expect.stringContaining('The failover is declared')]);
     await shop.start('current');
     await shop.expectEachOnce();
     expect(await shop.names()).toEqual(names);
