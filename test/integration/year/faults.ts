@@ -72,7 +72,8 @@ export const FAULTS: readonly Fault[] = [
     name: "as in 0.7.0, an inbox writes to another environment's database",
     edits: [[/function roleOf\d*\(\{ environment, had \}.*\) \{/g, '$& return "first";']],
     sequence: 'postgres 17: wrong-inbox-url(staging,start)',
-    caughtAs: /no foreign or earlier event.*in production/,
+    // Staging is judged first, and its effects have gone to production.
+    caughtAs: /Delivery does not resume: in staging/,
   },
 ];
 
