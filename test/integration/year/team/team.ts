@@ -34,8 +34,8 @@ export class Team implements Shared, AsyncDisposable {
   redis!: RedisServer;
   readonly #releases: Pick<Releases, 'modules'>;
   readonly #servers: AsyncDisposable[] = [];
-  /** By database. A role that is named after one outlives it, and `setup` never changes a password, so the team keeps that. */
-  readonly #formerUrls = new Map<string, string>();
+  /** The role's URL of each database that was dropped with its environment. */
+  readonly #formerUrls = new Map<string, URL>();
 
   constructor(beginning: Beginning, releases: Pick<Releases, 'modules'>, transcript: Transcript) {
     this.beginning = beginning;
@@ -88,11 +88,12 @@ export class Team implements Shared, AsyncDisposable {
     const environment = new Environment(this, name, host, database);
     environment.setVariable('REDIS_URL', this.redis.url);
     const url = this.#formerUrls.get(database);
-    if (url !== undefined) {
-      environment.setVariable('STRANDLINE_DATABASE_URL', url);
+    // A role that is named after a database outlives it, and `setup` never changes a password, so the team keeps that.
+    if (url?.username.endsWith(database) === true) {
+      environment.setVariable('STRANDLINE_DATABASE_URL', url.href);
       environment.relocate(host);
     }
-    environment.touch('new');
+    environment.touch(url === undefined ? 'new' : 'recreated');
     this.environments.push(environment);
     return environment;
   }
@@ -108,8 +109,7 @@ export class Team implements Shared, AsyncDisposable {
   async remove(environment: Environment): Promise<void> {
     await environment.stop();
     await environment.application.pause();
-    const { database, url } = environment;
-    if (url.username.endsWith(database)) this.#formerUrls.set(database, url.href);
+    this.#formerUrls.set(environment.database, environment.url);
     this.repository.fixBugs(environment.name);
     this.environments.splice(this.environments.indexOf(environment), 1);
   }
