@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { failWith, StrandlineError } from '../src/index.js';
 import {
   advise,
@@ -10,7 +10,6 @@ import {
   movedOrCopied,
   pasteable,
   question,
-  setInvocation,
   strandline,
   type Invocation,
 } from '../src/remedy/index.js';

@@ -77,7 +77,7 @@ test('memorySource() runs without a SQL store, and with the other defaults', () 
 
 test('setup refuses a pipeline of 0.7.0 that would ignore its starting line', async () => {
   await using pipeline = definePipeline({ ...minimal, source: postgres({ url: POSTGRES, outbox }) });
-  const internals = Object.entries(internalsOf(pipeline) ?? {}).filter(([name]) => name !== 'keepPlainName');
+  const internals = Object.entries(internalsOf(pipeline) ?? {}).filter(([name]) => name !== 'confirmSetup');
   const old = overlay(pipeline, {
     [Symbol.for('strandline.internals')]: () => Object.fromEntries(internals),
   });
