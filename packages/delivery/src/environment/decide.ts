@@ -94,7 +94,7 @@ function derive(here: Here, checkpoint: OffsetSeed | null, offset: OffsetSeed | 
   const place = placeOf(checkpoint ?? offset ?? here.seed);
   const isDeclared =
     offset !== null && place.addresses?.some((one) => isFenced(offset.identity, one, undefined));
-  return isDeclared === true ? { ...placeOf(offset ?? here.seed), seed: place.seed } : place;
+  return isDeclared === true ? { ...placeOf(offset), seed: place.seed } : place;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { databaseOf, invariant, StrandlineError, type Source } from '@strandline/core';
+import { databaseOf, invariant, type Source, type StrandlineError } from '@strandline/core';
 import { internalsOf, recordSetup } from '@strandline/pipeline';
 import { Account } from './account.js';
 import type { Client, Service } from './service.js';

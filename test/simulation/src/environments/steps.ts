@@ -124,7 +124,7 @@ export class Steps {
   /** Faults that leave the pipeline in its place. */
   async disturb(environment: Environment): Promise<void> {
     const restore = environment.offsets.backUp();
-    this.#work(environment, 600);
+    void this.#work(environment, 600);
     this.#crash();
     for (let faults = this.#random.between(1, 3); faults > 0; faults -= 1) {
       await this.#world.sleep(this.#random.between(0, 400));

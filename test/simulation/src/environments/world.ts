@@ -108,11 +108,11 @@ export class EnvironmentWorld {
     stays = false,
   ): Promise<StrandlineError | 'killed' | null> {
     const { process, site } = client;
-    const end: { error?: unknown } = {};
+    const end: { error?: Error | null } = {};
     this.clock.answer(process, 0, () => {
       work(client).then(
         () => (end.error = null),
-        (error: unknown) => (end.error = error),
+        (error: unknown) => (end.error = error as Error),
       );
     });
     await this.until(
@@ -127,12 +127,14 @@ export class EnvironmentWorld {
     site.say(() => `${process.name} ends: ${String(error)}`);
     if (error === null || (error instanceof StrandlineError && error.code !== 'INVARIANT'))
       return error as StrandlineError | null;
-    throw new Error(`an unexpected error: ${String(error as Error)}`, { cause: error });
+    throw new Error(`an unexpected error: ${String(error)}`, { cause: error });
   }
 
   async until(isMet: () => boolean, rule: string, detail: () => string, every = 50): Promise<void> {
-    for (const end = this.clock.now + PATIENCE; !isMet(); await this.sleep(every))
+    for (const end = this.clock.now + PATIENCE; !isMet();) {
       if (this.clock.now > end) throw new Error(`${rule}: ${detail()}`);
+      await this.sleep(every);
+    }
   }
 
   /** Writes a row, and waits until each pipeline has delivered all that it can. The operator answers its question meanwhile. */
