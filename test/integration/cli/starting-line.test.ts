@@ -309,7 +309,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
         1,
         expect.stringMatching(/Nothing was recorded[^]*orders will not start[^\n]*\n$/),
       ]);
-      expect(await next.sql(`select 1 from ${listsOf('asks')}`)).toEqual([]);
+      const lists = `select 1 from information_schema.tables where concat(table_schema, '.', table_name) = '${listsOf('asks')}'`;
+      expect(await next.sql(lists)).toEqual([]);
       const json = await next.ask('setup', '--json');
       expect([json.code, JSON.parse(json.stdout)]).toMatchObject([1, { complete: false, canStart: false }]);
       await next.follow(asked.stdout, 'setup --new-environment');

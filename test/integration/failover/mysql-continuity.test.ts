@@ -402,8 +402,8 @@ describe('a server that does not log the outbox', () => {
     expect(error.remedy).toMatch(/^Change the filter and restart/);
     await moveData(filtered, corrected);
     app.server = app.primary = corrected;
-    // Unlike a restart, this has changed the server's ids, and with no binlog it looks like another one.
-    await app.loseStore();
+    // Unlike a restart, this has changed the server's ids, so the record of its place has to go.
+    await app.sql('delete from strandline_id_lists');
     await app.follow(error, 'reset');
     await app.insert(2);
     await app.delivered(1, 2);
