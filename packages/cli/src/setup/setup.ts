@@ -1,18 +1,10 @@
-import {
-  advise,
-  MOVED_HERE,
-  shortError,
-  strandline,
-  type InboxNeeds,
-  type StrandlineError,
-} from '@strandline/core';
+import { advise, shortError, strandline, type InboxNeeds } from '@strandline/core';
 import { internalsOf, type Pipeline } from '@strandline/pipeline';
 import {
   hasPassword,
   isBlocking,
   SetupError,
   statement,
-  tablesOf,
   type Choice,
   type OutboxAccess,
   type Script,
@@ -28,25 +20,20 @@ import {
   type Configured,
 } from '../init/configured.js';
 import { parseTarget } from '../init/connection-url.js';
-import { noteFirstStart, type SetupRequest } from '../init/first-start.js';
 import { withSuffix } from '../init/login-suffix.js';
 import { openDatabase } from '../init/open-database.js';
 import { savedIdentity } from '../init/saved-identity.js';
-import { outboxesOf, planSteps, type Surveyed } from '../init/steps.js';
+import { planSteps, type Surveyed } from '../init/steps.js';
 import { tableText } from '../init/table-text.js';
-import { forecastOf } from './forecast.js';
+import { Beginning, mustFollowLine, type Answers } from './beginning.js';
 import { refuseMistakenTables } from './mistaken-tables.js';
-import type { SetupOptions, SetupReport } from './report.js';
+import type { SetupReport } from './report.js';
 import { resetPipeline } from './reset.js';
-import { doubtOf, judgeFirstStart, unlessUnreachable } from './start-checks.js';
 import { checkLogin, checkNames, placeOf, roleOf } from './target.js';
 
 const INBOX_WHY = "Lets the handler's inbox record events.";
 const STORE_WHY = 'Gives the SQL store a table that its user may not create.';
 const TABLE_BY = 'a user that may create this table and grant it';
-
-/** What the operator has said. `newEnvironment`: this database has replaced no other. */
-type Answers = Omit<SetupOptions, 'url'> & { readonly newEnvironment?: boolean | undefined };
 
 interface Target extends Surveyed {
   /** `IdentifiedDatabase.place` of the administrator's connection. */
@@ -186,7 +173,16 @@ export class Setup {
         this.#notes.push(`The pipeline ${choice.name} was not reset, because the set-up is not finished.`);
       if (resets) wasReset.add(one);
     }
-    await this.#begin(answers, knowsLogin, wasReset);
+    const { isApplied, hasOffset, refusals } = this;
+    const state = {
+      isOfInit: approved !== undefined,
+      isApplied,
+      knowsLogin,
+      hasOffset,
+      refusals,
+      notes: this.#notes,
+    };
+    await new Beginning(this.#target, state).record(this.#choices(false), answers, wasReset);
     return this.report;
   }
 
@@ -208,95 +204,6 @@ export class Setup {
       here.push(...script.here, ...inboxSteps(inboxes));
     }
     return { anywhere: withoutRepeats(anywhere), here: withoutRepeats(here) };
-  }
-
-  /**
-   * A test calls `setup()` on an empty outbox and never stops the pipeline, so a connection to Redis would keep its process alive. A
-   * pipeline of an earlier release loses nothing by that: its start still asks for the command. `init` often runs before there is a Redis,
-   * and leaves the questions to its checks.
-   */
-  async #mayAskOffsets(choice: Choice): Promise<boolean> {
-    if (this.#target.approved !== undefined) return false;
-    if (this.hasOffset !== undefined) return true;
-    return !(await this.#target.server.isEmpty(tablesOf(choice)).catch(() => true));
-  }
-
-  /** Gives each pipeline its record and its starting line, unless a start would ask a question that the operator has not answered. */
-  async #begin(answers: Answers, knowsLogin: boolean, wasReset: ReadonlySet<Configured>): Promise<void> {
-    const isSnapshot = answers.start === 'snapshot';
-    const flags = [
-      ...(answers.newEnvironment === true ? ['--new-environment'] : []),
-      ...(answers.newConsumer === true || isSnapshot ? ['--new-consumer'] : []),
-    ];
-    const found = [];
-    for (const [one, choice] of this.#choices(false)) {
-      const mayAsk = knowsLogin && (await this.#mayAskOffsets(choice));
-      const doubt = mayAsk && !wasReset.has(one) ? await doubtOf(one) : null;
-      const isAnswered = doubt?.error.commands?.some(({ args }) => flags.some((flag) => args.includes(flag)));
-      found.push({ one, choice, mayAsk, doubt: isAnswered === true ? null : doubt });
-    }
-    // If the database has moved without its SQL store, the operator will replace that, and a line drawn now would be lost. The next
-    // set-up would draw a later one, and skip the rows between.
-    const move = found.find(({ doubt }) => doubt?.kind === 'unknown' && isOfMove(doubt.error))?.doubt;
-    for (const { one, choice, mayAsk, doubt } of found) {
-      if (doubt?.awaitsSetup === true) {
-        // Until the grants are complete, the start must go on asking for a set-up.
-        if (!this.isApplied) continue;
-        await one.confirmSetup?.();
-        this.#notes.push(
-          `The pipeline ${one.name} has run with an earlier release, and keeps its offset. If it has run without deadLetters, stop all of its processes before you start a new one.`,
-        );
-      } else if (doubt?.kind === 'unknown') this.#withholdLine(one, doubt.error);
-      else if (doubt !== null) this.refusals.set(one.name, doubt.error);
-      else if (move && (await judgeFirstStart(one)) === 'first') this.#withholdLine(one, move.error);
-      else {
-        const isConsumer = flags.includes('--new-consumer') || wasReset.has(one);
-        const request = {
-          wasReset: wasReset.has(one),
-          isNew: answers.newEnvironment === true,
-          isConsumer,
-          isSnapshot,
-        };
-        await this.#drawLine(one, choice, knowsLogin, request);
-        if (mayAsk && this.isApplied) await unlessUnreachable(async () => one.confirmSetup?.());
-      }
-    }
-  }
-
-  async #drawLine(
-    one: Configured,
-    choice: Choice,
-    knowsLogin: boolean,
-    answers: Omit<SetupRequest, 'mayDraw'>,
-  ): Promise<void> {
-    const { admin, server, survey, approved } = this.#target;
-    const start = { hasRun: false };
-    const mayDraw = async (): Promise<boolean> => {
-      const found = knowsLogin ? await judgeFirstStart(one) : 'unknown';
-      if (found instanceof Error) this.refusals.set(one.name, found);
-      start.hasRun = found === 'has run';
-      // The line confirms nothing, so a start that can ask the offset store still stops at a former pipeline.
-      return found === 'first' || found === 'unknown';
-    };
-    const request = { ...answers, mayDraw: approved === undefined ? mayDraw : undefined };
-    const { notes, record } = await noteFirstStart(one, choice, { admin, knowsLogin }, request);
-    if (record === null || start.hasRun || (await this.hasOffset?.(one.pipeline)) === true) return;
-    const refusal = this.refusals.get(one.name);
-    if (refusal !== undefined) {
-      this.#withholdLine(one, refusal);
-      return;
-    }
-    this.#notes.push(...notes);
-    if (record === 'failed') this.refusals.set(one.name, null);
-    else if (record.existing !== null)
-      this.#notes.push(...(await forecastOf(one, record.stamps, outboxesOf(survey, choice), server)));
-  }
-
-  #withholdLine({ name }: Configured, refusal: Error | null): void {
-    this.refusals.set(name, refusal);
-    this.#notes.push(
-      `Nothing was recorded for the first start of ${name}, because the existing rows may be waiting events.`,
-    );
   }
 
   #choices(isScript: boolean): (readonly [Configured, Choice])[] {
@@ -420,24 +327,6 @@ export class Setup {
       return null;
     }
   }
-}
-
-function isOfMove({ commands }: StrandlineError): boolean {
-  return commands?.some(({ when }) => when === MOVED_HERE) === true;
-}
-
-/** A config that says where its first start begins ignores the starting line. */
-function mustFollowLine({ name, settings, options }: Configured): void {
-  if (
-    settings.start === 'snapshot' ||
-    (settings.start === null && !options.startFrom && settings.tables.length > 0)
-  )
-    return;
-  throw new SetupError(
-    'SETUP_CHOICE',
-    `--start snapshot does not apply to ${name}, because its config decides where it begins, or has no outbox table. Nothing was changed.`,
-    'Remove start, firstStart or startFrom from the config, or name the other pipelines with --pipeline.',
-  );
 }
 
 function isManual({ by, optional }: Step): boolean {
