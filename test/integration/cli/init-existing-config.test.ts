@@ -169,7 +169,20 @@ handle: { webhook: { url: 'http://127.0.0.1:1/', secret: whsec_${Buffer.alloc(32
     const flags = /give init (.*), and delete/.exec((await shop.setUp()).stderr)?.[1]?.split(' ') ?? [];
     expect(succeeds(await shop.init(...flags, '--role', 'twofold'))).toContain('`sales`.`outbox`');
     rmSync(shop.folder.file('unused.ts'));
+    succeeds(await shop.setUp());
     await server.pay('sales', 1);
     await shop.folder.start(['run']).says('"msg":"handled"');
+  });
+
+  test("a pattern of tenants is accepted beside the main database's own outbox", async () => {
+    await server.create('tenant_a');
+    const config = released('main').replace('outbox: {', 'outboxes: {');
+    const shop = await project('main', config.replace(/table: .*/, "table: 'tenant_*.outbox',"));
+    succeeds(await shop.setUp());
+    // The administrator sees both tables.
+    const run = shop.folder.start(['run'], { env: { STRANDLINE_DATABASE_URL: server.url('main') } });
+    await run.says('"msg":"ready');
+    await server.pay('tenant_a', 1);
+    await run.says('"msg":"handled"');
   });
 });

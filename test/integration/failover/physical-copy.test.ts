@@ -139,7 +139,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     const exported = async () => (await live.ask('offsets', 'export')).stdout.replace(/.*exportedAt.*/, '');
     const before = await exported();
     await staging.refusal();
-    expect(JSON.parse((await staging.ask('status', '--json')).stdout)).toMatchObject({ pipelines: [{ isElsewhere: true }] });
+    expect(JSON.parse((await staging.ask('status', '--json')).stdout)).toMatchObject({
+      pipelines: [{ isElsewhere: true }],
+    });
     for (const command of [
       'offsets reset --force --yes',
       'offsets set now --yes',

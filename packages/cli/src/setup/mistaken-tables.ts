@@ -2,6 +2,7 @@
  * On MySQL and MariaDB, a config that names `shop.outbox` reads that table through the URL of any database. If the database
  * `shop_staging` were set up for it, staging's user would get production's outbox, and take its events. Reading another database
  * can also be intended, so `setup` objects only if this database has such a table itself, which the config does not read.
+ * A pattern of databases stands for tenants, whose migrations often give the main database an outbox too.
  */
 import { formatTableName, TablePattern } from '@strandline/source-kit';
 import { SetupError, type Choice, type Database, type Step } from '@strandline/source-kit/setup';
@@ -24,8 +25,8 @@ export async function refuseMistakenTables(
   if (tables.length === 0) return;
   const isGrant = ({ text }: Step): boolean => /^grant .* on `/.test(text);
   // The user has been given those tables on purpose, and a deploy repeats the set-up.
-  if (settings.foreignTable === undefined && !(await server.missing(choice())).some(isGrant)) return;
-  const others = tables.flatMap((table) => databaseOf(table) ?? []);
+  if (!(await server.missing(choice())).some(isGrant)) return;
+  const others = tables.flatMap(({ schema }) => schema ?? []);
   const prefix = `${formatTableName({ schema: null, name: database })}.`;
   // These edits keep the other environment's pipeline as it is: its name, its offset and its SQL store.
   const edits = [
@@ -51,14 +52,9 @@ async function mistakenTables(
 ): Promise<TablePattern[]> {
   // The server may ignore the case of names.
   const patterns = tables.map((table) => new TablePattern(table, database, true));
-  const foreign = patterns.filter((pattern) => !pattern.matchesSchema(database));
+  const foreign = patterns.filter((pattern) => pattern.schema !== null && !pattern.matchesSchema(database));
   if (foreign.length === 0) return [];
   const { matches } = await server.survey(foreign.map((pattern) => pattern.inSchema(database).text));
   const unread = matches.filter((table) => !patterns.some((pattern) => pattern.matches(table)));
   return foreign.filter((pattern) => unread.some((table) => pattern.inSchema(database).matches(table)));
-}
-
-/** Null if it has a wildcard. */
-function databaseOf({ like: { schema } }: TablePattern): string | null {
-  return schema.replaceAll(/!./g, '').includes('%') ? null : schema.replaceAll(/!(.)/g, '$1');
 }

@@ -11,20 +11,18 @@ export const COPY = 'this is a copy, or was recreated for development or tests';
  * A restore of production looks like a developer's new database, so the operator must say which it is.
  *
  * @param ifMoved the steps that keep every event. They begin in lower case.
- * @param undelivered what a reset would give up, if it was counted
  * @param orElse a further answer, which comes first
  */
 export function movedOrCopied(
   pipeline: string,
   ifMoved: RemedyLike,
-  undelivered?: number,
   orElse?: readonly [string, RemedyLike],
 ): Remedy {
   return question(
     "Has the pipeline's database moved here, or is this a copy?",
     ...(orElse === undefined ? [] : [orElse]),
     [MOVED_HERE, ifMoved],
-    [COPY, resetting(pipeline, undelivered)],
+    [COPY, resetting(pipeline)],
   );
 }
 
@@ -38,10 +36,10 @@ export function droppedOrCopied(pipeline: string, ifKept: RemedyLike): Remedy {
 }
 
 /** It always names the pipeline, because the config's other pipelines may be able to continue. */
-export function resetting(pipeline: string, undelivered?: number): Remedy {
+export function resetting(pipeline: string): Remedy {
   return givingUp(
     advise`run ${strandline('setup', '--reset', '--pipeline', pipeline)}, ${AS_ADMINISTRATOR}.`,
-    undelivered ?? 'the undelivered events and dead letters that the pipeline has in this database',
+    'the undelivered events and dead letters that the pipeline has in this database',
   );
 }
 

@@ -60,7 +60,11 @@ export async function identifyDatabase(
       const read = mappingsOf(config).map(
         ({ table }) => new TablePattern(table, login.database, login.ignoresCase),
       );
-      const own = read.map((pattern) => pattern.inSchema(login.database));
+      // The migrations of tenants often give the main database an outbox too.
+      const own = read
+        .filter(({ schema }) => schema !== null)
+        .map((pattern) => pattern.inSchema(login.database));
+      if (own.length === 0) return false;
       const listed = await inSession((sql) =>
         listMatching(
           sql,

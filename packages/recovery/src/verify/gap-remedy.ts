@@ -60,7 +60,7 @@ async function chooseAmong(
   if (isForeign(error) && config.environment !== undefined) {
     // A replica that logs nothing of its primary looks like another database too, and no answer would correct that.
     const cause = error.code.endsWith('_NOT_LOGGED') ? ways.around?.(advise`answer this.`) : undefined;
-    const asked = movedOrCopied(config.name, steps, undefined, ways.orElse);
+    const asked = movedOrCopied(config.name, steps, ways.orElse);
     setRemedy(error, cause === undefined ? asked : joined([cause, asked], '\n'));
   } else if (repair !== REPAIR_STEPS) {
     // In these two cases the table must be read again. Any other remedy would skip the events that the SQL store has

@@ -66,7 +66,7 @@ export function leavingTables(watermark: string): Remedy {
 }
 
 /**
- * The question for an offset of another database, if the pipeline has no `defaults`. Another pipeline name would separate two
+ * The question for an offset of another database, if no record of the environment has asked before. Another pipeline name would separate two
  * environments too, but it makes a pipeline that has only moved skip its undelivered events.
  */
 export function movedOrShared(...moved: readonly (readonly [string, RemedyLike])[]): Remedy {

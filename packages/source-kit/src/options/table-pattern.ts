@@ -6,6 +6,8 @@ export class TablePattern {
   readonly text: string;
   /** The one table that it names; null if it has a wildcard. */
   readonly table: QualifiedTable | null;
+  /** Null if it has a wildcard, as for the schemas of tenants. */
+  readonly schema: string | null;
   /** The pattern for SQL's LIKE, with `!` as the escape character. */
   readonly like: QualifiedTable;
   readonly #schema: RegExp;
@@ -19,6 +21,7 @@ export class TablePattern {
     this.#nameText = format(name);
     this.text = `${format(schema)}.${this.#nameText}`;
     this.table = hasWildcard(schema) || hasWildcard(name) ? null : { schema: schema.text, name: name.text };
+    this.schema = hasWildcard(schema) ? null : schema.text;
     this.like = { schema: likeOf(schema), name: likeOf(name) };
     this.#schema = expressionOf(schema, ignoresCase);
     this.#name = expressionOf(name, ignoresCase);
