@@ -152,6 +152,17 @@ describe.each(databaseKinds)("%s: an inbox's claims", (kind) => {
     expect([await reset(db, LIVE, shop), await db.records('strandline_inbox')]).toEqual([['removed'], 0]);
   });
 
+  test("have a remedy that spares another pipeline's records under a shared name", async () => {
+    await using db = await InboxDatabase.create(kind);
+    const [shop, mail] = [{ name: 'totals' }, { name: 'totals', pipeline: 'mail' }];
+    await apply(db, LIVE, '1', shop);
+    await apply(db, { id: 'shop.3f9a1c0e.999999999999', keyPart: '999999999999' }, '2', mail);
+    await follow(db, apply(db, STAGING, '3', mail), 'no longer writes');
+    await apply(db, STAGING, '3', mail);
+    await apply(db, LIVE, '1', shop);
+    expect(await db.counter('k')).toBe(3);
+  });
+
   test.each([{}, { name: 'audit' }])('have remedies that work, with %j', async (options) => {
     await using db = await InboxDatabase.create(kind);
     await apply(db, LIVE, '1', options);

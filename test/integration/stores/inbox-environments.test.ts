@@ -166,6 +166,10 @@ describe.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
       const onReplayStart = (): Promise<unknown> => live.db.run('DELETE FROM counters');
       await using pipeline = staging.define({ handle: inboxOn(live.db), onReplayStart });
       await expect(pipeline.rebuild({ key: 'k' })).rejects.toMatchObject(REFUSED);
+      const unreachable = Object.assign(new URL(live.db.url), { port: '1' }).href;
+      const handle = live.db.handler(increment(live.db.isPostgres), {}, { url: unreachable });
+      await using unasked = staging.define({ handle, onReplayStart });
+      await expect(unasked.rebuild({ key: 'k' })).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
       await using plain = staging.define({ handle: inboxOn(live.db) });
       await expect(plain.replay({ from: 'earliest' })).rejects.toMatchObject(REFUSED);
       expect(await live.db.counter('k')).toBe(2);

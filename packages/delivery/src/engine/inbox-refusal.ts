@@ -22,22 +22,20 @@ export function inboxRefusalIn(error: unknown): StrandlineError | undefined {
 }
 
 /**
- * The error that an inbox among these handlers would throw at its first event. Changes nothing. An inbox that cannot be asked
- * is passed over, because it makes the check itself before any effect.
+ * The error that an inbox among these handlers would throw at its first event. Changes nothing.
  *
  * @param environment null if the pipeline has none yet
+ * @param onError by default, an inbox that cannot be asked is passed over, because it makes the check itself before any effect
  */
 export async function findInboxRefusal(
   { name: pipeline, origin }: PipelineConfig,
   handlers: readonly (object | undefined)[],
   environment: HandlerEnvironment | null,
+  onError: (cause: unknown) => null = () => null,
 ): Promise<StrandlineError | null> {
   for (const handler of handlers) {
     const ask = async () => inboxAccessOf(handler)?.refusal?.({ pipeline, environment });
-    const refusal = await origin
-      .orCurrent()
-      .run(ask)
-      .catch(() => null);
+    const refusal = await origin.orCurrent().run(ask).catch(onError);
     if (refusal) return new StrandlineError(CODE, refusal.problem, refusal);
   }
   return null;

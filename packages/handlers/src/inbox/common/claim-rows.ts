@@ -101,6 +101,11 @@ export function isAmong({ literal }: Literals, values: readonly string[]): strin
   return `inbox in (${values.map(literal).join(', ')})`;
 }
 
+/** The condition for some of the rows above. */
+export function isRow(dialect: TableDialect, name: string, digests: readonly string[]): string {
+  return `(${isAmong(dialect, [claimsName(name)])} and event in (${digests.map(dialect.bytes).join(', ')}))`;
+}
+
 /** The condition for the records under these names, and the rows of their expiry. */
 export function isUnder(dialect: Literals, names: readonly string[]): string {
   return isAmong(dialect, names.flatMap(namesInTable));

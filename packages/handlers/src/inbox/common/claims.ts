@@ -7,6 +7,7 @@ import {
   isAmong,
   isApart,
   isLabel,
+  isRow,
   isUnder,
   labelDigest,
   readClaims,
@@ -136,23 +137,31 @@ export class Claims {
     return recorded.length === 0 ? standing : withRecordsOf(recorded);
   }
 
-  async #refusal(claimant: Claimant, { others }: Standing): Promise<Error> {
+  async #refusal(claimant: Claimant, { others, rows }: Standing): Promise<Error> {
     const { dialect, name: table } = await this.#database.table();
     const { pipeline, environment } = claimant;
     const [[database = ''] = []] = await this.#sql(`SELECT ${dialect.database} AS db`);
-    const names = this.#namesOf(pipeline);
-    const dropClaims = (of: readonly string[]): string =>
-      `DELETE FROM ${table} WHERE ${isAmong(dialect, of.map(claimsName))}`;
+    const [, name] = this.#namesOf(pipeline);
+    const labels = rows.filter((row) => row.name === pipeline).map(({ digest }) => labelDigest(digest));
+    const claims = [
+      isAmong(dialect, [claimsName(pipeline)]),
+      ...(name === undefined || labels.length === 0 ? [] : [isRow(dialect, name, labels)]),
+    ];
+    const dropClaims = `DELETE FROM ${table} WHERE ${claims.join(' or ')}`;
+    // Another pipeline would apply its events again without its records.
+    const isUsed = rows.some((row) => row.name === name && isLabel(row) && !labels.includes(row.digest));
+    const names = isUsed ? [pipeline] : this.#namesOf(pipeline);
     const role = environment?.keyPart === null ? 'earlier' : 'first';
     // The next start adds the label.
     const own = this.#rowsFor(claimant, role).filter((row) => !isLabel(row));
     return environmentError({
       pipeline,
+      name,
       table,
       database,
       others: others.map(environmentOf),
-      clear: `${dropClaims(names)} or ${isUnder(dialect, names)} or ${isApart(dialect, names)};`,
-      keep: own.length === 0 ? null : `${dropClaims([pipeline])}; ${insertClaims(dialect, table, own)};`,
+      clear: `${dropClaims} or ${isUnder(dialect, names)} or ${isApart(dialect, names)};`,
+      keep: own.length === 0 ? null : `${dropClaims}; ${insertClaims(dialect, table, own)};`,
     });
   }
 

@@ -150,6 +150,8 @@ export function twoTablesError(one: string, other: string, example: string): Inb
 
 interface ForeignRecords {
   readonly pipeline: string;
+  /** That of the inbox, if it differs. */
+  readonly name: string | undefined;
   readonly table: string;
   /** The one that the inbox's client connects to. */
   readonly database: string;
@@ -162,6 +164,7 @@ interface ForeignRecords {
 
 export function environmentError({
   pipeline,
+  name,
   table,
   database,
   others,
@@ -172,9 +175,13 @@ export function environmentError({
     others.length === 0
       ? '(running a release up to 0.7.0)'
       : `(${others.map((one) => `${one}…`).join(', ')})`;
+  const orShared =
+    others.length === 0 && name !== undefined
+      ? ` Or a test or another pipeline has, through an inbox with the name ${name}. Such records count as this environment's own.`
+      : '';
   return new InboxError(
     'INBOX_ENVIRONMENT',
-    `The inbox connects to the database ${database}, where another environment of the pipeline ${pipeline} ${who} has recorded effects in ${table}.`,
+    `The inbox connects to the database ${database}, where another environment of the pipeline ${pipeline} ${who} has recorded effects in ${table}.${orShared}`,
     question(
       "Do this environment's effects belong in that database?",
       ['they do not', "Give the inbox's client this environment's URL."],

@@ -6,6 +6,7 @@ import {
   isAmong,
   isApart,
   isLabel,
+  isRow,
   isUnder,
   labelDigest,
   readClaims,
@@ -121,10 +122,6 @@ function select(dialect: TableDialect, removal: Removal, rows: readonly ClaimRow
     ) ||
     (own === undefined && !isHome && environment !== undefined);
   return { plain, shared: mayBeForeign ? FOREIGN : isUsed ? NAMED : shared, apart: [], claims };
-}
-
-function isRow(dialect: TableDialect, name: string, digests: readonly string[]): string {
-  return `(${isAmong(dialect, [claimsName(name)])} and event in (${digests.map(dialect.bytes).join(', ')}))`;
 }
 
 /** Nothing if there is no such row. The claims go last, so that a removal that is interrupted still knows whose records are left. */

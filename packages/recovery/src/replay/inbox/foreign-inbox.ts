@@ -1,6 +1,7 @@
 import { inboxAccessOf, type HandlerEnvironment } from '@strandline/core';
 import { findInboxRefusal, type PipelineConfig } from '@strandline/delivery';
 import type { ReplayRequest } from '../request/options.js';
+import { unreadable } from './inbox-desk.js';
 
 /** The environment whose events are replayed. A dry run stores none, so it can get null. */
 export async function environmentOf(
@@ -12,11 +13,14 @@ export async function environmentOf(
 
 /**
  * Throws `INBOX_ENVIRONMENT` if the handler's inbox would. Its first event would be too late, because `onReplayStart` usually has
- * the same client, and would clear the other environment's data first.
+ * the same client, and would clear the other environment's data first. So a rebuild also stops at an inbox that cannot be asked.
  */
 export async function refuseForeignInbox(config: PipelineConfig, request: ReplayRequest): Promise<void> {
   const handler = request.userHandler ?? config.code.current?.handle;
   if (config.environment === undefined || inboxAccessOf(handler) === null) return;
-  const refusal = await findInboxRefusal(config, [handler], await environmentOf(config, request));
+  const refusal = await findInboxRefusal(config, [handler], await environmentOf(config, request), (cause) => {
+    if (request.mode === 'rebuild' && !request.dryRun) throw unreadable(cause);
+    return null;
+  });
   if (refusal !== null) throw refusal;
 }

@@ -117,7 +117,7 @@ export class InboxDesk {
 }
 
 /** The inbox's statements have only digests of the events, so their errors can be quoted. */
-function unreadable(cause: unknown): PipelineError {
+export function unreadable(cause: unknown): PipelineError {
   return new PipelineError(
     'REPLAY_FAILED',
     `The replay cannot use the table of the handler's inbox: ${errorFields(cause).message.replace(/\.$/, '')}.`,
