@@ -28,7 +28,7 @@ export async function loadVariables(command: Command, runner: CommandRunner): Pr
         ? (await import('./init/application.js')).envFileOfSetup(named, url, warn)
         : defaultEnvFile(process.env, warn));
     if (file === undefined) return;
-    await loadEnvFile(file, warn);
+    await loadEnvFile(file, warn, command.name() === 'init' && command.getOptionValue('force') === true);
     runner.envFile = file;
     if ((dotenv ?? named) === undefined) say('info', `loaded ${file}, because ${ROLE_VARIABLE} is not set`);
   } catch (error) {

@@ -156,6 +156,26 @@ describe('without --dotenv, a command', { timeout: 60_000 }, () => {
   });
 });
 
+describe('init and setup', { timeout: 60_000 }, () => {
+  test.each(['init', 'setup'])(
+    '%s takes the administrator from .env before .env.strandline',
+    async (name) => {
+      const files = {
+        '.env.strandline': `${ROLE}DATABASE_URL=${APP}`,
+        '.env': 'DATABASE_URL=postgres://admin:hunter2@127.0.0.1:2/shop',
+      };
+      expect((await answer(files, {}, [name])).stderr).toContain('127.0.0.1:2');
+    },
+  );
+
+  test('init --force may replace a saved URL that is exported with its new value', async () => {
+    const [files, env] = [{ '.env.strandline': `${ROLE}REDIS_URL=${REDIS}` }, { REDIS_URL: OTHER_REDIS }];
+    const args = ['init', '--url', APP, '--redis', OTHER_REDIS];
+    expect((await answer(files, env, args)).stderr).toContain('contradicts');
+    expect((await answer(files, env, [...args, '--force'])).stderr).toContain('SETUP_UNREACHABLE');
+  });
+});
+
 describe('a command that changes something', { timeout: 60_000 }, () => {
   test('loads the default file, names its database, and keeps JSON clean', async () => {
     const { stdout, stderr } = await answer({ '.env.strandline': ROLE }, {}, [

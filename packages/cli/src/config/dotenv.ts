@@ -54,8 +54,10 @@ export function defaultEnvFile(exported: Variables, warn?: Warn): string | undef
 /**
  * Sets the file's variables that are unset. Throws `CLI_FILE` and `PIPELINE_CONFIG`. The parser is dotenv's, because that of Node 20
  * loses the variable after a line with only spaces.
+ *
+ * @param replaces the command replaces the file's values, so exported ones may differ
  */
-export async function loadEnvFile(file: string, warn: Warn): Promise<void> {
+export async function loadEnvFile(file: string, warn: Warn, replaces = false): Promise<void> {
   const text = textOf(file);
   const variables = parse(text);
   for (const [index, line] of text.split('\n').entries()) {
@@ -72,7 +74,7 @@ export async function loadEnvFile(file: string, warn: Warn): Promise<void> {
     warn(`ignoring ${where}, or its end. Write NAME=value, and quote a value that contains #.`);
   }
   const exported = { ...process.env };
-  await refuseContradiction(file, variables, exported);
+  if (!replaces) await refuseContradiction(file, variables, exported);
   for (const [name, value] of Object.entries(variables)) {
     if (isSet(exported, name)) continue;
     process.env[name] = value;

@@ -11,6 +11,7 @@ import {
   type OutboxAccess,
   type Step,
 } from '@strandline/source-kit/setup';
+import { env } from '@strandline/pipeline';
 import { quoteName } from '@strandline/sql';
 import { valueOf, type Variables } from '../config/contradiction.js';
 import { defaultEnvFile, ENV_FILES, exportedVariables, isSet, ROLE_VARIABLE } from '../config/dotenv.js';
@@ -26,6 +27,13 @@ const NEXT_CONFIGS = ['next.config.ts', 'next.config.mjs', 'next.config.js'];
 /** The application's DATABASE_URL in its env file; null if it has none. */
 export function urlInDotenv(file = '.env'): string | null {
   return isFile(path.resolve(file)) ? valueIn(textOf(path.resolve(file)), 'DATABASE_URL') : null;
+}
+
+/** The administrator's URL without `--url`. `.env` goes before `.env.strandline`, where DATABASE_URL is the role's or the application's. */
+export function defaultAdministrator(): string | null {
+  const url = env('DATABASE_URL', '');
+  const isSaved = !isSet(exportedVariables(), 'DATABASE_URL') && url === urlInDotenv(ENV_FILES[0]);
+  return url === '' ? urlInDotenv() : isSaved ? (urlInDotenv() ?? url) : url;
 }
 
 /**
@@ -48,7 +56,7 @@ export function envFileOfSetup(
   const text = textOf(path.resolve(file));
   const saved = databaseIn(valueIn(text, ROLE_VARIABLE) ?? valueIn(text, 'DATABASE_URL') ?? '');
   const admin = databaseIn(
-    url ?? (valueOf(process.env, 'DATABASE_URL') || valueIn(text, 'DATABASE_URL')) ?? urlInDotenv() ?? '',
+    url ?? (valueOf(process.env, 'DATABASE_URL') || urlInDotenv()) ?? valueIn(text, 'DATABASE_URL') ?? '',
   );
   return saved === null || admin === null || saved.name === admin.name ? file : undefined;
 }

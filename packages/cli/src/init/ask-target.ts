@@ -1,15 +1,14 @@
-import { env } from '@strandline/pipeline';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { databaseKindOf } from '@strandline/sql';
 import { CliError } from '../errors.js';
-import { urlInDotenv } from './application.js';
+import { defaultAdministrator, urlInDotenv } from './application.js';
 import { loginOf, parseTarget } from './connection-url.js';
 import type { Asker } from './asker.js';
 
 /** Takes the database URL from the flag, the environment, `.env` or a prompt. Throws `CLI_INIT_MISSING`. */
 export async function askTarget(given: string | undefined, asker: Asker | null): Promise<ConnectionTarget> {
-  const saved = urlInDotenv() ?? '';
-  const text = given ?? (env('DATABASE_URL', '') || (databaseKindOf(saved) === null ? '' : saved));
+  const found = defaultAdministrator() ?? '';
+  const text = given ?? (found === urlInDotenv() && databaseKindOf(found) === null ? '' : found);
   if (text !== '') return withPassword(text);
   if (asker === null)
     throw new CliError(

@@ -55,7 +55,7 @@ export async function keepConfig(
   const setup = setupCommand(flags, name);
   const problem = `${name} exists, and is not what these flags would write. Nothing was written or run.`;
   const remedy = [
-    `To set a database up for it, and draw its starting line, run: ${setup}`,
+    `To set a database up for it, and skip the rows that its outbox has by then, run: ${setup}`,
     "To replace it, including its handler, name it with --out, add --force, and give --name its pipeline's name.",
   ].map(printable);
   const report = { config: { file: name, result: 'kept' }, steps: [], complete: false, next: [setup] };

@@ -7,7 +7,7 @@ import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { refuseContradiction } from '../config/contradiction.js';
 import { exportedVariables, isSet } from '../config/dotenv.js';
 import { CliError } from '../errors.js';
-import { needsFlag, urlInDotenv } from '../init/application.js';
+import { defaultAdministrator, needsFlag, urlInDotenv } from '../init/application.js';
 import { withPassword } from '../init/ask-target.js';
 import {
   loginOf,
@@ -60,7 +60,7 @@ export async function findLogins(
   const [config, text] = [textOf(configFile), textOf(path.resolve(envFile))];
   const variable = roleVariableOf(config, text, DEFAULT_ROLE);
   const saved = valueIn(text, variable);
-  const given = flag ?? (env('DATABASE_URL', '') || urlInDotenv());
+  const given = flag ?? defaultAdministrator();
   const admin = given === null ? null : withPassword(given);
   // The config is loaded in this process, and an application may take its own options from the command line.
   if (flag !== undefined) process.argv = process.argv.map((word) => word.replace(flag, () => shownUrl(flag)));
