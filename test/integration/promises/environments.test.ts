@@ -56,7 +56,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
     const { service, setup } = await production();
     const [former, renamed] = [`name: '${service.name}'`, `name: '${service.name}x'`];
     rewrite(service, (text) => text.replace(former, renamed));
-    expect(await setup()).toMatchObject({ code: 1, stdout: expect.stringContaining('--new-consumer') });
+    const { code, stdout } = await setup();
+    expect([code, stdout]).toEqual([1, expect.stringContaining('--new-consumer')]);
     await expect(service.start()).rejects.toMatchObject(REFUSED);
     expect((await service.command('verify')).code).toBe(1);
 

@@ -16,7 +16,6 @@ export function actingOn(pipelines: readonly Pipeline[]): string[] {
 /** Empty if neither the source nor a SQL store has an address. */
 function placeOf(pipeline: Pipeline & { readonly [ADDRESSES]?: readonly (string | undefined)[] }): string {
   const database = databaseOf(pipeline.source);
-  const own =
-    database && `${database.kind}://${database.address ?? ''}/${database.settings().database ?? ''}`;
+  const own = database && `${database.kind}://${database.address}/${database.settings().database ?? ''}`;
   return [...new Set([own, ...(pipeline[ADDRESSES] ?? [])])].filter(Boolean).join(' and ');
 }

@@ -33,7 +33,8 @@ function doubt(kind: Doubt['kind'], problem: string, remedy: Remedy): Doubt {
 /** Such as `the database shop at db1:5432`. */
 function placeText({ seed, addresses }: Place): string {
   const at = addresses === null || addresses.length === 0 ? '' : ` at ${addresses.join(' and ')}`;
-  return `the database ${recordsOf(seed.identity).urlDatabase || (databaseIn(seed.identity) ?? '')}${at}`;
+  const { urlDatabase = '' } = recordsOf(seed.identity);
+  return `the database ${urlDatabase === '' ? (databaseIn(seed.identity) ?? '') : urlDatabase}${at}`;
 }
 
 function hereText({ seed, address }: Here, fit?: Fit): string {

@@ -85,15 +85,16 @@ export class EnvironmentRecords {
     // Such a store cannot record a move. A copy therefore gets another name, and the source refuses its checkpoint.
     if (!this.canStore && owner?.checkpoint && (await (await identify()).relate(owner.checkpoint)) !== 'same')
       owner = null;
-    const noted = parse<Id>(notes.get(ID));
+    const noted = parse(notes.get(ID)) as Id | null;
     let scope =
       owner?.checkpoint?.identity[SCOPE_FIELD] ?? noted?.scope ?? (owner?.checkpoint ? PLAIN : null);
     if (scope === null && [...notes.keys()].some((name) => name.startsWith(SCOPE_NOTE)))
       scope = notes.get(SCOPE_NOTE + derivedScope(await identify()).replace(/.*\./, '')) ?? null;
     // A process of 0.7.0 knows no record. It may have made the first start, or followed a move under another name.
     const id = noted?.scope === scope ? noted : null;
-    const record = id !== null || scope === null ? parse<EnvironmentRecord>(notes.get(PLACE)) : null;
-    const setUp = parse<Stored['setUp']>(notes.get(SET_UP_NOTE)) ?? (notes.has(LINE_NOTE) ? {} : null);
+    const record =
+      id !== null || scope === null ? (parse(notes.get(PLACE)) as EnvironmentRecord | null) : null;
+    const setUp = (parse(notes.get(SET_UP_NOTE)) as Stored['setUp']) ?? (notes.has(LINE_NOTE) ? {} : null);
     return { record, id, owner, scope, setUp };
   }
 
@@ -108,7 +109,7 @@ export class EnvironmentRecords {
     if (this.#lists?.addNote === undefined) return this.setId(pipeline, id);
     await this.#lists.addNote(pipeline, ID, JSON.stringify(id));
     // A reset or a failover can remove the note in between.
-    return parse<Id>((await this.#notes(pipeline)).get(ID)) ?? this.addId(pipeline, id);
+    return (parse((await this.#notes(pipeline)).get(ID)) as Id | null) ?? this.addId(pipeline, id);
   }
 
   async setId(pipeline: string, id: Id): Promise<Id> {
@@ -152,6 +153,6 @@ export async function recordPlace(
   await records.write(pipeline, { ...record, ...(isConsumer && { isConsumer }) });
 }
 
-function parse<T>(note: string | undefined): T | null {
-  return note === undefined ? null : (JSON.parse(note) as T);
+function parse(note: string | undefined): unknown {
+  return note === undefined ? null : JSON.parse(note);
 }

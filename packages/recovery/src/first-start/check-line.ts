@@ -61,9 +61,11 @@ export async function checkLine(
   };
   const findChange = async (): Promise<TableChange | null> => {
     const outbox = await open();
-    return changeSince(line, outbox, source, (list) => idsOf(lists, name, list)).finally(() =>
-      outbox.close(),
-    );
+    try {
+      return await changeSince(line, outbox, source, (list) => idsOf(lists, name, list));
+    } finally {
+      await outbox.close();
+    }
   };
   if (line.existing !== undefined) {
     const change = await findChange();
