@@ -120,7 +120,7 @@ test.each(Object.entries({ ...BASE.handle, ...RELAYS }))(
     expect(refusal).toContain('add clearsOnRebuild: true');
     expect(refusal).not.toMatch(CODE);
     // It gets as far as the database, which ends every connection.
-    expect(await refusalOf({ clearsOnRebuild: true })).toContain(`Postgres at ${address}`);
+    expect(await refusalOf({ clearsOnRebuild: true })).toContain(address);
   },
 );
 

@@ -165,7 +165,9 @@ describe.each(['mysql', 'mariadb'] as const)("on %s, with production's names in 
       }
       const status = await staging.command('status');
       expect([status.code, status.stdout]).toEqual([1, expect.stringContaining(REFUSED.code)]);
-      const listed = await staging.command('dead-letters', 'list');
+      // The warning is in the pipeline's log, which only a process of its own shows.
+      const listed = staging.folder.start(['dead-letters', 'list']);
+      await listed.exitCode();
       expect(listed.stderr).toContain(REFUSED.code);
       expect(await checksums()).toEqual(before);
 
