@@ -104,6 +104,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
   test('a reset takes a new id, and can deliver the seed events', async () => {
     const { service, setup } = await production();
     const [before] = await offsetNames(service);
+    expect((await setup('--start', 'snapshot')).stdout).toContain('changes nothing without --reset');
     expect(await setup('--reset', '--start', 'snapshot', '--yes')).toMatchObject({ code: 0 });
     await run(service, 3);
     expect(ids(service)).toEqual(['1', '1', '2']);

@@ -113,7 +113,7 @@ describe.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
         await expect(staging.deliver(on(live.db))).rejects.toMatchObject({
           ...REFUSED,
           message: expect.stringContaining(
-            `connects to the database ${new URL(live.db.url).pathname.slice(1)},`,
+            `connects to the database ${new URL(live.db.url).pathname.slice(1)} on `,
           ) as string,
         });
         const findings = await staging.stopped(on(live.db), (pipeline) => pipeline.diagnoseStores(request()));

@@ -101,7 +101,13 @@ export class Beginning {
     };
     const request = { ...answers, mayDraw: isOfInit ? undefined : mayDraw };
     const { notes, record } = await noteFirstStart(one, choice, { admin, knowsLogin }, request);
-    if (record === null || start.hasRun || (await this.#state.hasOffset?.(one.pipeline)) === true) return;
+    if (record === null || start.hasRun || (await this.#state.hasOffset?.(one.pipeline)) === true) {
+      if (answers.isSnapshot && one.settings.start === null)
+        this.#state.notes.push(
+          `The pipeline ${one.name} has run, so --start snapshot changes nothing without --reset.`,
+        );
+      return;
+    }
     const refusal = refusals.get(one.name);
     if (refusal !== undefined) {
       this.#withholdLine(one, refusal);

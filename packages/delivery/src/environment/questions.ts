@@ -154,10 +154,10 @@ export function lostOrRecreated(
   const hasStore = !hadNoStore(offset);
   const resume = isOnlyOne
     ? DECLARE
-    : advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. Several offsets could be its own, so every row is delivered again.`;
+    : advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. Several offsets could be its own, so every row is delivered again, under new idempotency keys. To keep its offset and keys instead, first remove the other environments' offsets (docs/guides/environments.md#copies-of-production).`;
   return doubt(
     'unknown',
-    `The SQL store has no record of the pipeline ${name}, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, offset.fit)} A first start would skip the undelivered rows.`,
+    `The SQL store has no record that the pipeline ${name} has run, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, offset.fit)} A first start would skip the undelivered rows.`,
     question(
       'Was the SQL store lost, or the database recreated?',
       [MOVED_HERE, hasStore ? bringStoreAlong(around, offset) : resume],

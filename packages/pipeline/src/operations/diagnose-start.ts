@@ -99,7 +99,7 @@ export async function diagnoseStores(
       {
         /** Appears if a start would ask which environment this is, as in a copy, after a move or under a new name. */
         check: 'pipeline-environment',
-        why: "A copy would deliver production's waiting events, and a pipeline that only looks new would skip its own.",
+        why: "If the pipeline guessed whose progress this is, it could skip its waiting events, or deliver another environment's.",
         judge: () => environment,
       },
       {

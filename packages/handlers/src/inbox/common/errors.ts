@@ -153,7 +153,7 @@ interface ForeignRecords {
   /** That of the inbox, if it differs. */
   readonly name: string | undefined;
   readonly table: string;
-  /** The one that the inbox's client connects to. */
+  /** The one that the inbox's client connects to, and its server, because a copy has its original's name. */
   readonly database: string;
   /** The environments that have claimed the table. */
   readonly others: readonly string[];
@@ -192,7 +192,10 @@ export function environmentError({
           ? 'Start the pipeline. Its error has the statement that says so.'
           : `Run there: ${keep}`,
       ],
-      ['the other environment no longer writes to it, as in a copy', `Delete its records there: ${clear}`],
+      [
+        'the other environment no longer writes to it, because it is gone or that is a copy of its database',
+        `Delete its records there: ${clear}`,
+      ],
     ),
   );
 }

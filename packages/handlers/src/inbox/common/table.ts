@@ -25,7 +25,7 @@ export interface TableDialect {
   /** The reverse, for expressions. */
   readonly hex: (bytes: string) => string;
   readonly milliseconds: (time: string) => string;
-  /** An expression for the name of the connection's database. */
+  /** An expression that names the connection's database and server, for messages. */
   readonly database: string;
   ddl(table: TableName): string[];
   /** What is wrong with the table's definition. Null if it is right, and undefined if there is no such table. */

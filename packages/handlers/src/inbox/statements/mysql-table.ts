@@ -28,7 +28,7 @@ export const MYSQL_TABLE: TableDialect = {
   time: (milliseconds) => timeOf(new Date(milliseconds).toISOString()),
   hex: (bytes) => `LOWER(HEX(${bytes}))`,
   milliseconds: (time) => `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ${time}) DIV 1000`,
-  database: 'DATABASE()',
+  database: "CONCAT_WS('', DATABASE(), ' on ', @@hostname, ':', @@port)",
 
   ddl: (table) => [
     `CREATE TABLE IF NOT EXISTS ${backquoteTable(table)} (inbox VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL, event BINARY(32) NOT NULL, recorded_at DATETIME(6) NOT NULL, PRIMARY KEY (inbox, event), KEY recorded (inbox, recorded_at)) ENGINE=InnoDB`,
