@@ -49,8 +49,12 @@ export async function decide(around: Surroundings): Promise<Decision> {
   const stored = await read();
   if (stored.scope !== null) return withRecord(around, here, stored, stored.scope);
   const decision = await withoutRecord(around, here, stored);
+  if (decision.doubt === null) return decision;
+  // Lost grants hide the record, as after the rename of a MySQL database. They must not lead to a remedy that replaces the store.
+  const checkpoints: OperationCheckpoints | undefined = around.deadLetters.checkpoints;
+  if (decision.doubt.awaitsSetup !== true) await checkpoints?.refuseHidden?.();
   // The offset that was found may be that of a process which has just made the first start.
-  const since = decision.doubt === null ? stored : await read();
+  const since = await read();
   return since.scope === null ? decision : withRecord(around, here, since, since.scope);
 }
 
@@ -230,9 +234,7 @@ export async function withFits(
 async function doubtOfOwnOffset(around: Surroundings, here: Here, own: FoundOffset): Promise<Doubt | null> {
   if (recordsOf(own.identity).checkpoint === undefined)
     return own.scope === PLAIN && around.records.isBuiltIn ? ask.notSetUp(around) : null;
-  // Lost grants must not lead to a remedy that gives up the store.
   const checkpoints: OperationCheckpoints | undefined = around.deadLetters.checkpoints;
-  await checkpoints?.refuseHidden?.();
   // A release before checkpoints removes the checkpoint when it claims the store.
   return (await checkpoints?.load(around.name, 'any server')) ? null : ask.storeLost(around, here, own);
 }
