@@ -35,14 +35,14 @@ export async function applied(node: Pick<MysqlServer, 'url'>): Promise<void> {
   });
 }
 
-/** The node applies nothing until a session waits for it to catch up. Then `meanwhile` is awaited. */
+/** The node applies nothing until a session waits for it to catch up, or to record its new server. Then `meanwhile` is awaited. */
 export function whileLagging(node: MysqlServer, meanwhile: () => Promise<unknown>): Promise<void> {
   return withConnection(node.url, async (connection) => {
     await connection.query('flush tables with read lock');
     const work = meanwhile();
     const isAwaited = waitUntil('a session waits for the node', async () => {
       const [rows] = await connection.query(
-        "select 1 from information_schema.processlist where info = 'select 1'",
+        "select 1 from information_schema.processlist where info = 'select 1' or info like 'insert into%strandline_id_lists%'",
       );
       return Array.isArray(rows) && rows.length > 0;
     });
