@@ -22,7 +22,10 @@ export async function identifyDatabase(
     facts: await readFacts(sql),
     login: await readLogin(sql),
     row: (
-      await queryRows(sql, `select ${DATABASE_PLACE.mysql} as place /*M! , @@gtid_binlog_state as gtids */`)
+      await queryRows(
+        sql,
+        `select ${DATABASE_PLACE.mysql} as place /*M! , @@gtid_binlog_state as gtids */ /*!50700 , @@global.gtid_executed as gtids */`,
+      )
     )[0],
     runningServer: await readRunningServer(sql),
   }));

@@ -139,7 +139,7 @@ export async function sharesHistory(
   { identity, watermark }: OffsetSeed,
 ): Promise<boolean> {
   if (identity['source'] !== 'mysql') return false;
-  // The record of an environment has no position, and on MariaDB has the GTIDs instead.
+  // The record of an environment has no position, and has the GTIDs instead.
   const position = watermark === '' ? null : parseLogPosition(watermark);
   if (facts.server === identity['server'] || facts.server === position?.server) return true;
   const gtids = [position?.gtid ?? '', position?.executed ?? '', identity['gtids'] ?? '']
