@@ -46,6 +46,7 @@ export class Operator {
   async askStatus(environment: Environment): Promise<boolean> {
     const from = environment.lastSerial;
     const isIntended = (problem: string): boolean =>
+      PHRASES.wait.test(problem) ||
       PHRASES.countOfStuckKeys.test(problem) ||
       environment.stuckKeys.has(PHRASES.stuckKey.exec(problem)?.[1] ?? '');
     for (const text of await problemsOf(environment))

@@ -48,5 +48,7 @@ export const PHRASES = {
   /** The lines of `status` that need attention. */
   problem: /^ {2}(?:! |key )/,
   stuckKey: /^ {2}key (\S+) \((?:held|parked)\)/,
+  /** It passes by itself. If it lasts, the year fails as a stall. */
+  wait: /\. Wait: /,
   countOfStuckKeys: /^ {2}! \d+ keys? (?:held|parked)/,
 };
