@@ -42,7 +42,8 @@ async function afterLostSlot(site: Site, inGap: () => Promise<unknown>): Promise
 /** All comparisons have read only the recent rows, and each row was delivered once. */
 async function expectShortRepair(site: Site): Promise<void> {
   expect(new Set(site.outcomes)).toEqual(new Set(['same']));
-  expect(await site.undelivered()).toEqual([]);
+  // The last row says nothing about those of other keys.
+  await expect.poll(() => site.undelivered(), { timeout: 20_000 }).toEqual([]);
   expect(site.payloads).toEqual([...new Set(site.payloads)]);
   expect(await site.pipeline.verify()).toMatchObject({ verdict: 'complete' });
 }
