@@ -121,7 +121,11 @@ export async function withRepairLock<T>(
  * has it.
  */
 export type CheckedOffset = Offset &
-  Pick<SavedProgress, 'saved' | 'behind'> & { readonly progress: Progress };
+  Pick<SavedProgress, 'saved' | 'behind'> & {
+    readonly progress: Progress;
+    /** An operator has set it before the database moved here. Until the move is confirmed, none can be set. */
+    readonly wasSetBeforeMove?: boolean;
+  };
 
 /**
  * Loads the offset at which a start would resume. Throws `VERIFY_UNAVAILABLE` if there is none, or if the history may
@@ -145,7 +149,9 @@ export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Pro
       'its last owner did not record history',
       'Start the pipeline with this release; rows committed after that can be verified.',
     );
-  return { ...offset, progress, saved, behind };
+  const wasSetBeforeMove =
+    !progress.isCommitted && (await config.environment?.look())?.doubt?.kind === 'moved';
+  return { ...offset, progress, saved, behind, ...(wasSetBeforeMove && { wasSetBeforeMove }) };
 }
 
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */

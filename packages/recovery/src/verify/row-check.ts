@@ -248,8 +248,9 @@ export class RowCheck {
       generation === steps.at(-1)?.generation &&
       isSameLog(span.identity, offset.identity, 'any') &&
       // In an earlier generation, the offset's position is comparable only if it is known to belong there: an owner has
-      // saved it. An operator may have set any other offset in a newer generation that has no span yet.
-      (generation === 0 || offset.progress.isCommitted);
+      // saved it, or it is from before a move, and so of the checkpoint's generation. An operator may have set any
+      // other offset in a newer generation that has no span yet.
+      (generation === 0 || offset.progress.isCommitted || offset.wasSetBeforeMove === true);
     const settled = isOfOffset && !isTable ? new AlreadySettled(inLog(offset), compare) : null;
     const { watermark } = inLog(offset);
     return (entries) => {
