@@ -1,10 +1,19 @@
 import {
+  advise,
+  pasteable,
   readPart,
+  strandline,
   type PipelineResource,
   type RegisteredPipeline,
   type SourceResources,
 } from '@strandline/core';
-import { checkpointsOf, isOfReplay, type OperationsContext, type PipelineConfig } from '@strandline/delivery';
+import {
+  checkpointsOf,
+  isOfReplay,
+  joinName,
+  type OperationsContext,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import { mustNotRun } from '../offsets.js';
 import { handlerResources } from './handler-resources.js';
 import { offsetResource, sqlResources } from './stored-state.js';
@@ -99,7 +108,9 @@ export async function planRemoval(
     if (resource !== null) resources.push({ ...resource, shared: shared ?? kept });
   }
   const state = await offsetResource(offsets, `pipeline ${name}`, pinned(names));
-  if (state !== null) resources.push({ ...state, shared: kept });
+  const removal = advise`Only if that one is gone, run ${strandline('offsets', 'remove', joinName(name, scope ?? ''))}`;
+  if (state !== null)
+    resources.push({ ...state, shared: kept && `${kept}. ${pasteable(removal, name).remedy}` });
   // Several handlers can have one inbox.
   return [...new Map(resources.map((resource) => [resource.name, resource])).values()];
 }
