@@ -191,7 +191,8 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
         "alter table outbox add created_at timestamptz not null default now() - interval '1 day'",
       );
       staging.configure('history: { payloads: true }, prune: { keep: 0, every: 100 }');
-      await staging.setup();
+      expect((await staging.ask(`setup --url ${url}`)).stdout).toContain('setup --new-environment');
+      await staging.setup('--new-environment');
       const owner = await staging.run();
       await staging.handles(11, owner);
       await waitUntil(

@@ -88,9 +88,9 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
         await at.recreate(name, 'tables');
         await addDates();
       },
-      async setUp(options?: Options, reset = false) {
+      async setUp(options?: Options, reset = false, newConsumer = false) {
         await using pipeline = define(options);
-        const { complete, notes } = await setup(pipeline, { url: at.url(name), reset });
+        const { complete, notes } = await setup(pipeline, { url: at.url(name), reset, newConsumer });
         expect(complete, notes.join()).toBe(true);
         return notes.join('\n');
       },
@@ -466,7 +466,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await shop.setUp({ name: 'elsewhere', source: { outbox: { ...OUTBOX, table: 'others' } } });
     await shop.delivers([1], { history: pruning.history });
     const mail = { name: 'mail', history: pruning.history };
-    await shop.setUp(mail);
+    await shop.setUp(mail, false, true);
     await shop.pay(2);
     const got: string[] = [];
     const pruner = shop.define({ ...pruning, handle: ({ id }: OutboxEvent) => void got.push(id) });
