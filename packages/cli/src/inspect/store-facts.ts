@@ -63,7 +63,7 @@ function errorsOf(unasked: readonly FailedQuery[]): StoreFacts['errors'] {
   );
   if (
     source === undefined ||
-    source.code !== offsets?.code ||
+    ![source.code, 'LETTERS_UNAVAILABLE'].includes(offsets?.code ?? '') ||
     !/^(PG|MYSQL)_UNREACHABLE$/.test(source.code ?? '')
   )
     return unasked.filter((one) => !repeats(one, unasked)).map(errorOf);
