@@ -88,7 +88,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
 
       // The guide's way back.
       const [, position = ''] =
-        /offsets set '?([^ ']+)/.exec(await ends(1, 'setup', '--url', server.url(name))) ?? [];
+        /offsets set '?([^ '`]+)/.exec(await ends(1, 'setup', '--url', server.url(name))) ?? [];
       await ends(0, 'offsets', 'set', position, '--yes', ...DOTENV);
       const resumed = start('run', ...DOTENV);
       await waitUntil(
@@ -117,7 +117,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
 
     const advice = await setUp(1);
     expect(advice).toContain('a key that was parked continues without its waiting events');
-    await ends(0, 'offsets', 'set', /offsets set '?([^ ']+)/.exec(advice)?.[1] ?? '', '--yes', ...DOTENV);
+    await ends(0, 'offsets', 'set', /offsets set '?([^ '`]+)/.exec(advice)?.[1] ?? '', '--yes', ...DOTENV);
     const resumed = folder.start(['run', ...DOTENV]);
     await waitUntil('the key has continued', () => seen() === '14' || resumed.child.exitCode !== null);
     await ends(0, 'rebuild', '--allow-incomplete', '--yes', ...DOTENV);
