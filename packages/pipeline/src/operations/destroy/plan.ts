@@ -1,5 +1,6 @@
 import {
   advise,
+  givingUp,
   pasteable,
   readPart,
   strandline,
@@ -108,9 +109,12 @@ export async function planRemoval(
     if (resource !== null) resources.push({ ...resource, shared: shared ?? kept });
   }
   const state = await offsetResource(offsets, `pipeline ${name}`, pinned(names));
-  const removal = advise`Only if that one is gone, run ${strandline('offsets', 'remove', joinName(name, scope ?? ''))}`;
+  const removal = givingUp(
+    advise`Only if that one is gone, run ${strandline('offsets', 'remove', joinName(name, scope ?? ''))}.`,
+    'the events that were undelivered there',
+  );
   if (state !== null)
-    resources.push({ ...state, shared: kept && `${kept}. ${pasteable(removal, name).remedy}` });
+    resources.push({ ...state, shared: kept && `${kept}. ${pasteable(removal, name).remedy.slice(0, -1)}` });
   // Several handlers can have one inbox.
   return [...new Map(resources.map((resource) => [resource.name, resource])).values()];
 }
