@@ -1,7 +1,6 @@
 import { inboxAccessOf, type HandlerEnvironment } from '@strandline/core';
-import { findInboxRefusal, type PipelineConfig } from '@strandline/delivery';
+import { errorFields, findInboxRefusal, PipelineError, type PipelineConfig } from '@strandline/delivery';
 import type { ReplayRequest } from '../request/options.js';
-import { unreadable } from './inbox-desk.js';
 
 /** The environment whose events are replayed. A dry run stores none, so it can get null. */
 export async function environmentOf(
@@ -23,4 +22,13 @@ export async function refuseForeignInbox(config: PipelineConfig, request: Replay
     return null;
   });
   if (refusal !== null) throw refusal;
+}
+
+export function unreadable(cause: unknown): PipelineError {
+  return new PipelineError(
+    'REPLAY_FAILED',
+    `The replay cannot use the table of the handler's inbox: ${errorFields(cause).message.replace(/\.$/, '')}.`,
+    "Make the inbox's database reachable, let its user select, insert and delete in that table, and start the same replay again.",
+    { cause },
+  );
 }

@@ -7,12 +7,12 @@ import {
   type SourceIdentity,
 } from '@strandline/core';
 import { pause, unlessAborted } from '@strandline/core/timing';
-import { errorFields, hasOutboxTable, outboxServerOf, PipelineError } from '@strandline/delivery';
+import { errorFields, hasOutboxTable, outboxServerOf } from '@strandline/delivery';
 import { notedSince } from '../../history/late-keys.js';
 import { listsOf } from '../../history/notes.js';
 import { Ledger } from '../../ledger/ledger.js';
 import type { OpenReplayRequest } from '../reading/open-replay.js';
-import { environmentOf } from './foreign-inbox.js';
+import { environmentOf, unreadable } from './foreign-inbox.js';
 
 /** Events in one question. */
 const PAGE = 1_000;
@@ -117,11 +117,3 @@ export class InboxDesk {
 }
 
 /** The inbox's statements have only digests of the events, so their errors can be quoted. */
-export function unreadable(cause: unknown): PipelineError {
-  return new PipelineError(
-    'REPLAY_FAILED',
-    `The replay cannot use the table of the handler's inbox: ${errorFields(cause).message.replace(/\.$/, '')}.`,
-    "Make the inbox's database reachable, let its user select, insert and delete in that table, and start the same replay again.",
-    { cause },
-  );
-}
