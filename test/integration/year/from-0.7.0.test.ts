@@ -105,7 +105,7 @@ async function setUp(shop: Shop, args = shop.setup): Promise<void> {
 /** The statements that a set-up leaves to an administrator. */
 async function manualSteps(shop: Shop, args: string): Promise<string[]> {
   const { text } = await shop.ask('current', `${args} --json`);
-  const { steps } = JSON.parse(text.replaceAll(/^strandline: .*/gm, '')) as {
+  const { steps } = JSON.parse(text.replace(/ strandline: acting on .*/, '')) as {
     steps: { text: string; optional?: true }[];
   };
   return steps.filter(({ optional }) => !optional).map((step) => step.text);
