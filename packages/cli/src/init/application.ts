@@ -33,7 +33,8 @@ export function urlInDotenv(file = '.env'): string | null {
 export function defaultAdministrator(): string | null {
   const url = env('DATABASE_URL', '');
   const isSaved = !isSet(exportedVariables(), 'DATABASE_URL') && url === urlInDotenv(ENV_FILES[0]);
-  return url === '' ? urlInDotenv() : isSaved ? (urlInDotenv() ?? url) : url;
+  if (url === '') return urlInDotenv();
+  return isSaved ? (urlInDotenv() ?? url) : url;
 }
 
 /**

@@ -24,6 +24,7 @@ export async function refuseForeignInbox(config: PipelineConfig, request: Replay
   if (refusal !== null) throw refusal;
 }
 
+/** The inbox's statements have only digests of the events, so their errors can be quoted. */
 export function unreadable(cause: unknown): PipelineError {
   return new PipelineError(
     'REPLAY_FAILED',

@@ -115,5 +115,3 @@ export class InboxDesk {
     );
   };
 }
-
-/** The inbox's statements have only digests of the events, so their errors can be quoted. */
