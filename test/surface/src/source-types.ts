@@ -92,6 +92,8 @@ export class SourceTypes {
       .flatMap((variant) => variant.getProperties())
       // A variant excludes an option by giving it the type `undefined`.
       .filter((symbol) => !(this.#checker.getTypeOfSymbol(symbol).flags & ts.TypeFlags.Undefined))
+      // `valueOf` is declared only to steer inference: see `PipelineDefinition`.
+      .filter(({ name }) => name !== 'valueOf')
       .filter(({ name, declarations }) => !name.startsWith('#') && declarations !== undefined);
     return [...new Set(properties.map(({ name }) => name))].map((name) => {
       const symbols = properties.filter((symbol) => symbol.name === name);

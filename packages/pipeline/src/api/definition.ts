@@ -17,7 +17,7 @@ import type {
  *
  * So three members claim that `valueOf` is absent. No value matches them, because every object inherits it, but no object
  * literal mentions it either, and so TypeScript narrows to them. Without `batch` and `threads` it has ruled them out
- * before. It takes the properties to narrow by from the union's first member: `& Named` only sorts the others last.
+ * before. It takes the properties to narrow by from the union's first member: `& Named` sorts the others last.
  */
 export type PipelineDefinition =
   | InlineBatchOptions
@@ -33,6 +33,8 @@ interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchC
 
 interface Named {
   readonly name: string;
+  /** Every object inherits it. TypeScript 7.1 rules out a member only if that declares the property. */
+  valueOf(): unknown;
 }
 
 // `batch` and `threads` are repeated because properties narrow in their order, and inherited ones come last.
