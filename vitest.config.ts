@@ -72,15 +72,13 @@ const longSimulations =
   'test/simulation/test/{bursts,environments,exemptions,former-controls,groups,moves,mutants,overflow,projections,recovery,waits}.test.ts';
 
 /** Transforming the sources takes ten seconds, which each project of each run would spend again. The key is a file's content. */
-const experimental = { fsModuleCache: true, fsModuleCachePath: file('.cache/modules') };
+const moduleCache = { fsModuleCache: true, fsModuleCachePath: file('.cache/modules') };
 
 /** vitest 4.1 reads cached modules of a global setup as bytes, and then crashes on the first stack trace through one of them. */
 const uncachedGlobalSetup: Plugin = {
   name: 'uncached-global-setup',
   configureVitest(context) {
-    context.experimental_defineCacheKeyGenerator(({ environment }) =>
-      environment.name === '__vitest__' ? false : '',
-    );
+    context.defineCacheKeyGenerator(({ environment }) => (environment.name === '__vitest__' ? false : ''));
   },
 };
 
@@ -99,7 +97,7 @@ function project(name: string, options: ProjectConfig): TestProjectInlineConfigu
     plugins: [uncachedGlobalSetup],
     test: {
       name,
-      experimental,
+      ...moduleCache,
       runner: file('test/kit/src/harness/runner.ts'),
       setupFiles: ['test/kit/src/harness/seed-setup.ts', 'test/kit/src/harness/stack-cache.ts', ...guards],
       testTimeout: 60_000,
@@ -158,7 +156,7 @@ export default defineConfig({
       project('long-simulation', { include: [longSimulations], testTimeout: 600_000 }),
     ],
     reporters: ['default', file('test/kit/src/harness/reporter.ts')],
-    experimental,
+    ...moduleCache,
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
   },

@@ -11,6 +11,7 @@ const command = path.join(root, 'packages', 'strandline', 'bin', 'strandline.js'
 const LIBRARIES = [
   '@aws-sdk',
   '@nats-io',
+  '@prometheus-io',
   'amqplib',
   'ajv',
   'hono',
@@ -18,7 +19,6 @@ const LIBRARIES = [
   'mysql2',
   'pg',
   'pg-logical-replication',
-  'prom-client',
   'undici',
 ];
 

@@ -30,7 +30,13 @@ export class GoldenDatabase implements AsyncDisposable {
     this.#pool =
       kind === 'postgres'
         ? new pg.Pool({ connectionString: url })
-        : mysql.createPool({ uri: url, dateStrings: true, supportBigNumbers: true, jsonStrings: true });
+        : mysql.createPool({
+            uri: url,
+            allowPublicKeyRetrieval: true,
+            dateStrings: true,
+            supportBigNumbers: true,
+            jsonStrings: true,
+          });
   }
 
   async run(sql: string, values: readonly unknown[] = []): Promise<Record<string, unknown>[]> {

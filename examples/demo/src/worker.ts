@@ -91,5 +91,5 @@ try {
   process.exitCode = 1;
 } finally {
   process.off('disconnect', onOrphaned);
-  if (process.connected) process.disconnect();
+  if (process.connected) process.disconnect?.();
 }

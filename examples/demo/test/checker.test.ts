@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { check, type CommittedEvent, type Delivery, type Verdict } from '../src/checker.js';
 
@@ -134,8 +134,8 @@ const obedientLives = fc
   });
 
 describe('with random crashes', () => {
-  test('a correct consumer has no violations', () => {
-    fc.assert(
+  test('a correct consumer has no violations', async () => {
+    await fc.assert(
       fc.property(obedientLives, ({ history, given }) => {
         const verdict = check(history, given);
         expect(brief(verdict)).toEqual({
@@ -147,8 +147,8 @@ describe('with random crashes', () => {
     );
   });
 
-  test('an event removed from every run is missed, and is a gap unless it was the last', () => {
-    fc.assert(
+  test('an event removed from every run is missed, and is a gap unless it was the last', async () => {
+    await fc.assert(
       fc.property(obedientLives, fc.nat(), ({ history, given }, at) => {
         const lost = history[at % history.length] as CommittedEvent;
         const verdict = check(
@@ -161,8 +161,8 @@ describe('with random crashes', () => {
     );
   });
 
-  test('two adjacent events swapped within a run are detected', () => {
-    fc.assert(
+  test('two adjacent events swapped within a run are detected', async () => {
+    await fc.assert(
       fc.property(obedientLives, fc.nat(), ({ history, given }, at) => {
         const sameLife = given.flatMap((delivery, index) =>
           given[index + 1]?.run === delivery.run ? [index] : [],

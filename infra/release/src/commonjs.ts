@@ -3,9 +3,11 @@
  * Node and bundlers take the ES modules for `require` too.
  */
 import { realpathSync, rmSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import path from 'node:path';
 import { rolldown, type Plugin } from 'rolldown';
 import { parseSync, Visitor } from 'rolldown/utils';
+import { licenses } from './embed.js';
 import { entryPoints, type Workspace } from './workspaces.js';
 
 /** The build's folder, in the `dist` of the main workspace. */
@@ -28,13 +30,26 @@ export const ofAnyRealm = (type) => ({
 });`;
 const BUILT_IN = /^(?:(?:Aggregate|Range|Syntax|Type)?Error|ArrayBuffer|Date|Promise|Uint8Array)$/;
 
+/** Hono is an ES module only, so this build contains it, its extensions and what those import. */
+const HONO = /^(?:hono(?:\/|$)|@hono\/)/;
+/** Dependencies of ours that the extensions import too. Zod's classes must exist once. */
+const SHARED = /^(?:zod|yaml)(?:\/|$)/;
+
 /** Bundles the linked modules under `target` into a `.cjs` file for each entry point, and the chunks that they share. */
 export async function buildCommonJs(main: Workspace, target: string): Promise<void> {
   const base = realpathSync(target);
   const chunks = path.join(base, main.folder, 'dist', COMMONJS);
   const plugin: Plugin = {
     name: 'adapt',
-    resolveId: (id) => (id === ANY_REALM ? id : null),
+    resolveId(id, importer) {
+      if (id === ANY_REALM) return id;
+      if (id.startsWith('.') || id.startsWith('\0') || path.isAbsolute(id)) return null;
+      if (isBuiltin(id) || SHARED.test(id)) return false;
+      if (importer !== undefined && !importer.startsWith(path.join(base, main.folder) + path.sep))
+        return null;
+      // The target has no node_modules.
+      return HONO.test(id) ? this.resolve(id, import.meta.filename) : false;
+    },
     load: (id) => (id === ANY_REALM ? ANY_REALM_SOURCE : null),
     transform: (code, id) =>
       id.startsWith('\0') ? null : adapt(code, path.relative(chunks, id).replaceAll(path.sep, '/')),
@@ -45,7 +60,6 @@ export async function buildCommonJs(main: Workspace, target: string): Promise<vo
     ),
     platform: 'node',
     tsconfig: false,
-    external: (id) => !id.startsWith('.') && !id.startsWith('\0') && !path.isAbsolute(id),
     plugins: [plugin],
   });
   try {
@@ -58,6 +72,8 @@ export async function buildCommonJs(main: Workspace, target: string): Promise<vo
       // Jest has no `import()` without --experimental-vm-modules.
       dynamicImportInCjs: false,
       esModule: true,
+      postFooter: ({ moduleIds }) =>
+        licenses(moduleIds.filter((id) => !id.startsWith(path.join(base, main.folder)))),
       comments: { legal: true, annotation: false, jsdoc: false },
     });
   } finally {

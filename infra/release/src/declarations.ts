@@ -19,7 +19,7 @@ export async function bundleDeclarations(root: string, main: Workspace): Promise
     tsconfig: false,
     external: (id) => !id.startsWith('.') && !isOurs(id) && !path.isAbsolute(id),
     treeshake: { moduleSideEffects: false },
-    plugins: [dts({ cwd: root, dtsInput: true, tsconfig: false })],
+    plugins: [dts({ cwd: root, dtsOnly: true, generator: 'oxc', tsconfig: false })],
   });
   const tolerant = (code: string): string =>
     code.replaceAll(IMPORT_LINE, (line, _clause, name: string) =>

@@ -18,7 +18,6 @@ interface EmbeddedLibrary {
  * loader such as Jest's cannot load.
  */
 export const EMBEDDED: Readonly<Record<string, EmbeddedLibrary>> = {
-  // Two of its dependencies also declare Node 22, although they work on 20, so installing them prints warnings.
   '@platformatic/kafka': {
     optional: { '@node-rs/crc32': '^1.10.6' },
     // The main entry reads a WebAssembly file, which a user's bundle would lack.
@@ -73,7 +72,8 @@ export async function embed(from: string, library: string, names: readonly strin
 const NAMED_IMPORT = "import { createRequire } from 'node:module';";
 const PACKAGE_FOLDER = /^.*[\\/]node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
 
-function licenses(modules: readonly string[]): string {
+/** The licenses of the packages that contain these modules, as comments. */
+export function licenses(modules: readonly string[]): string {
   const folders = new Set(modules.flatMap((id) => PACKAGE_FOLDER.exec(id) ?? []));
   return [...folders]
     .sort()

@@ -54,7 +54,7 @@ describe.each(kinds)('a $name of one’s own', ({ name, start, version }) => {
     const url = await server.createDatabase('a `b`.c ü');
     expect(await query(url, 'SELECT DATABASE() name')).toEqual([{ name: 'a `b`.c ü' }]);
     await query(url, 'CREATE TABLE t (id INT PRIMARY KEY)');
-    const user = await mysql.createConnection(url);
+    const user = await mysql.createConnection({ uri: url, allowPublicKeyRetrieval: true });
     const isEnded = new Promise((resolve) => user.on('error', resolve));
     await user.query('START TRANSACTION');
     await user.query('SELECT * FROM t');
@@ -84,7 +84,7 @@ describe.each(kinds)('a $name of one’s own', ({ name, start, version }) => {
   });
 
   test('paused, it keeps connections open and answers nothing; resumed, it answers', async () => {
-    const connection = await mysql.createConnection(server.url);
+    const connection = await mysql.createConnection({ uri: server.url, allowPublicKeyRetrieval: true });
     await server.pause();
     const answer = connection.query('SELECT 1 AS n');
     const first = await Promise.race([answer, new Promise((resolve) => setTimeout(resolve, 150, 'silence'))]);

@@ -25,6 +25,13 @@ export function size(bytes: z.ZodType<number>, unit = 1): z.ZodType<number> {
   return withUnit(bytes, convert, "must be a number or a size such as '512KB' or '64MB'");
 }
 
+/** A `z.custom` for a member of a union. zod takes a failed `z.custom` for the member that was meant, and drops the others' issues. */
+export function ofType<T>(isOfType: (value: unknown) => boolean, message = 'Invalid input'): z.ZodType<T, T> {
+  return z.custom<T>().check(({ value, issues }) => {
+    if (!isOfType(value)) issues.push({ code: 'custom', input: value, message });
+  });
+}
+
 function withUnit(
   schema: z.ZodType<number>,
   convert: (text: string) => number,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BackoffHeap } from '../src/scheduler/strands/backoff-heap.js';
 import { Strand } from '../src/scheduler/strands/strand.js';
@@ -29,8 +29,8 @@ describe('backoff heap', () => {
     expect(heap.size).toBe(popped ? 0 : 1);
   });
 
-  it('hands out every strand once, the one that is due first before the others', () => {
-    fc.assert(
+  it('hands out every strand once, the one that is due first before the others', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(200), { maxLength: 200, size: 'max' }), (times) => {
         const heap = new BackoffHeap();
         const strands = times.map((at, i) => due(at, `key ${String(i)}`));
@@ -43,8 +43,8 @@ describe('backoff heap', () => {
     );
   });
 
-  it('gives up any strand before its time, and hands out the others as before', () => {
-    fc.assert(
+  it('gives up any strand before its time, and hands out the others as before', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(200), { minLength: 1, maxLength: 60 }), fc.nat(59), (times, nth) => {
         const heap = new BackoffHeap();
         const strands = times.map((at, i) => due(at, `key ${String(i)}`));
@@ -61,9 +61,9 @@ describe('backoff heap', () => {
     );
   });
 
-  it('says when the next one is due and never hands out one whose time has not come', () => {
+  it('says when the next one is due and never hands out one whose time has not come', async () => {
     const step = fc.oneof(fc.record({ push: fc.nat(300) }), fc.record({ advance: fc.nat(60) }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
         const heap = new BackoffHeap();
         let waiting: number[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { recordOf, restoreEvent, type EventRecord } from '../src/events/event-record.js';
 import { event } from './fixtures.js';
@@ -56,8 +56,8 @@ describe('a record', () => {
     transaction: fc.record({ id: text, ordinal: fc.nat(), commitTime: text }),
   });
 
-  it('of anything gives the event back, also from the JSON that a table keeps of its columns', () => {
-    fc.assert(
+  it('of anything gives the event back, also from the JSON that a table keeps of its columns', async () => {
+    await fc.assert(
       fc.property(any, (record) => {
         const columns = JSON.parse(JSON.stringify(record.columns)) as EventRecord['columns'];
         const again = recordOf(restoreEvent({ ...record, columns }));
@@ -69,8 +69,8 @@ describe('a record', () => {
     );
   });
 
-  it('of text is text, and of bytes is as many bytes as it was written with', () => {
-    fc.assert(
+  it('of text is text, and of bytes is as many bytes as it was written with', async () => {
+    await fc.assert(
       fc.property(text, fc.uint8Array(), fc.constantFrom('0x', '\\x'), (plain, bytes, mark) => {
         expect(restored({ payloadFormat: 'text', payloadText: plain }).payload).toBe(plain);
         const payloadText = mark + Buffer.from(bytes).toString('hex');

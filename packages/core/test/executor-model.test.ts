@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PermanentError } from '../src/errors/errors.js';
 import { Executor } from '../src/scheduler/executor.js';
@@ -314,9 +314,9 @@ function compareState(executor: Executor, model: Model): void {
 }
 
 describe('executor against a naive model', () => {
-  it('decides the same after every sequence of steps: order, turns, retries, halts, holds, watermark and counts', () => {
+  it('decides the same after every sequence of steps: order, turns, retries, halts, holds, watermark and counts', async () => {
     const steps = fc.array(step, { maxLength: 150, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 4 }),
         fc.integer({ min: 1, max: 4 }),

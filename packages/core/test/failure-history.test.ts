@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { timedBy, withAttempt, type FailureHistory } from '../src/errors/failure-history.js';
 import { HeadFailures } from '../src/scheduler/strands/head-failures.js';
@@ -65,8 +65,8 @@ describe('the history of failed attempts', () => {
     },
   );
 
-  it('is the same as a strand keeps it for its head', () => {
-    fc.assert(
+  it('is the same as a strand keeps it for its head', async () => {
+    await fc.assert(
       fc.property(fc.stringMatching(/^[abcdefghijklm]{1,40}$/), (messages) => {
         const head = headOf(errorsOf(messages));
         expect(head.history).toEqual(historyOf(messages));

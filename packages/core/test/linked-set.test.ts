@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LinkedSet, type Linked } from '../src/scheduler/watermark/linked-set.js';
 
@@ -10,8 +10,8 @@ class Member implements Linked<Member> {
 }
 
 describe('a linked set', () => {
-  it('matches a Set in contents and insertion order', () => {
-    fc.assert(
+  it('matches a Set in contents and insertion order', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(5)), (steps) => {
         const members = Array.from({ length: 6 }, (_, name) => new Member(name));
         const linked = new LinkedSet<Member>();

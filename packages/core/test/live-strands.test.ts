@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LiveStrands } from '../src/scheduler/strands/live-strands.js';
 import { Strand } from '../src/scheduler/strands/strand.js';
@@ -9,10 +9,10 @@ describe('the live strands', () => {
   it.each([
     ['short keys', ''],
     ['keys that all collide', 'x'.repeat(100)],
-  ])('behave as a Map does, with %s', (_, suffix) => {
+  ])('behave as a Map does, with %s', async (_, suffix) => {
     // Each step adds or deletes a run of keys, long enough to grow the table and to renew the overflow map.
     const steps = fc.array(fc.tuple(fc.nat(500), fc.integer({ min: 1, max: 300 })), { maxLength: 15 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (runs) => {
         const live = new LiveStrands();
         const expected = new Map<string, Strand>();

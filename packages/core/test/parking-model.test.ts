@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PermanentError } from '../src/errors/errors.js';
 import { Executor } from '../src/scheduler/executor.js';
@@ -260,8 +260,8 @@ class World {
 }
 
 describe('per-key order, under every policy', () => {
-  it('each event is handled or stored once and in its order, and the watermark follows what is', () => {
-    fc.assert(
+  it('each event is handled or stored once and in its order, and the watermark follows what is', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 3 }),
         fc.integer({ min: 1, max: 3 }),

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { failWith, StrandlineError } from '../src/index.js';
 import {
@@ -116,8 +116,8 @@ describe('a pasteable command', () => {
     expect(error.stack).toContain(error.message);
   });
 
-  it('reaches a shell as its list of arguments', () => {
-    const words = fc.sample(fc.string({ unit: fc.constantFrom(...'a \'"`$&\\*;é-'.split('')) }), {
+  it('reaches a shell as its list of arguments', async () => {
+    const words = await fc.sample(fc.string({ unit: fc.constantFrom(...'a \'"`$&\\*;é-'.split('')) }), {
       seed: 1,
       numRuns: 60,
     });

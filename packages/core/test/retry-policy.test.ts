@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PermanentError } from '../src/errors/errors.js';
 import { delayCeiling, nextDelay, type RetryPolicy } from '../src/pacing/retry-policy.js';
@@ -31,8 +31,8 @@ describe('retry policy', () => {
     expect(nextDelay(STEADY, attempt, 0, failure, 0.5)).toBe(ceiling);
   });
 
-  it('never lowers the ceiling with a further failure, nor raises it above maxDelay', () => {
-    fc.assert(
+  it('never lowers the ceiling with a further failure, nor raises it above maxDelay', async () => {
+    await fc.assert(
       fc.property(policies, fc.integer({ min: 1, max: 3_000 }), (policy, attempt) => {
         const ceiling = delayCeiling(policy, attempt);
         expect(ceiling).toBeGreaterThanOrEqual(Math.min(policy.initialDelay, policy.maxDelay));
@@ -49,8 +49,8 @@ describe('retry policy', () => {
     ]);
   });
 
-  it('keeps a jittered delay within [0, ceiling]', () => {
-    fc.assert(
+  it('keeps a jittered delay within [0, ceiling]', async () => {
+    await fc.assert(
       fc.property(policies, fc.integer({ min: 1, max: 3_000 }), unit, (policy, attempt, random) => {
         const always = { ...policy, attempts: Infinity, maxElapsed: Infinity };
         const delay = nextDelay(always, attempt, 0, failure, random);
@@ -67,8 +67,8 @@ describe('retry policy', () => {
     }
   });
 
-  it('calls the handler exactly `attempts` times', () => {
-    fc.assert(
+  it('calls the handler exactly `attempts` times', async () => {
+    await fc.assert(
       fc.property(policies, unit, (policy, random) => {
         const patient = { ...policy, attempts: Math.min(policy.attempts, 50), maxElapsed: Infinity };
         let calls = 1;
@@ -98,9 +98,9 @@ describe('retry policy', () => {
     expect(nextDelay(policy, 2, 4_999, failure, 0.5)).toBe(200);
   });
 
-  it('never retries a PermanentError, nor one derived from it', () => {
+  it('never retries a PermanentError, nor one derived from it', async () => {
     class NoSuchCustomerError extends PermanentError {}
-    fc.assert(
+    await fc.assert(
       fc.property(policies, fc.nat(), unit, (policy, elapsed, random) => {
         expect(nextDelay(policy, 1, elapsed, new PermanentError('never'), random)).toBeNull();
         expect(nextDelay(policy, 1, elapsed, new NoSuchCustomerError('never'), random)).toBeNull();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InvariantError } from '../src/errors/errors.js';
 import { Mark, Watermark } from '../src/scheduler/watermark/watermark.js';
@@ -102,8 +102,8 @@ describe('watermark', () => {
     expect(text(scenario(n, settled))).toBe(expected);
   });
 
-  it('is the position up to which everything is settled, at any instant', () => {
-    fc.assert(
+  it('is the position up to which everything is settled, at any instant', async () => {
+    await fc.assert(
       fc.property(steps, (steps) => {
         play(steps, (watermark, settled) => {
           expect(watermark.position).toBe(naiveWatermark(settled).watermark);
@@ -112,8 +112,8 @@ describe('watermark', () => {
     );
   });
 
-  it('lists exactly the maximal settled runs above it, at most one behind each unsettled mark', () => {
-    fc.assert(
+  it('lists exactly the maximal settled runs above it, at most one behind each unsettled mark', async () => {
+    await fc.assert(
       fc.property(steps, (steps) => {
         play(steps, (watermark, settled, unsettled) => {
           const completed = watermark.completed();
@@ -125,8 +125,8 @@ describe('watermark', () => {
     );
   });
 
-  it('forgets a mark when it settles, so memory follows what is unsettled', () => {
-    fc.assert(
+  it('forgets a mark when it settles, so memory follows what is unsettled', async () => {
+    await fc.assert(
       fc.property(steps, (steps) => {
         play(steps, (_, __, unsettled) => {
           // The only ways from one mark to another: walking them from the newest reaches the unsettled ones alone.

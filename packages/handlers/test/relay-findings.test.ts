@@ -53,7 +53,7 @@ test.each([
 test('the installed clients are the tested ones, and another version gets a warning', () => {
   expect(Object.keys(CLIENT_PACKAGES).flatMap((relay) => judgePeers(relay as RelayName))).toEqual([]);
   expect(complaints(judgePeers('relayNats', '@nats-io/jetstream@3.1 not-installed@1'))).toMatch(
-    /^@nats-io\/jetstream is version 3\.4\.\d+, and relayNats is tested with 3\.1\.x$/,
+    /^@nats-io\/jetstream is version 3\.5\.\d+, and relayNats is tested with 3\.1\.x$/,
   );
 });
 

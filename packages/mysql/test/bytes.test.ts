@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { hasBytesAt, patternOf, uint16At, uint32At, uint8At } from '../src/protocol/bytes.js';
 
@@ -11,8 +11,8 @@ it.each([
   [1, uint8At],
   [2, uint16At],
   [4, uint32At],
-])('reads %i bytes as Buffer does, and throws beyond the end', (width, read) => {
-  fc.assert(
+])('reads %i bytes as Buffer does, and throws beyond the end', async (width, read) => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), fc.nat(12), (content, at) => {
       const bytes = within(content);
       if (at + width > bytes.length) expect(() => read(bytes, at)).toThrow(RangeError);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32 } from 'node:zlib';
 import { StrandlineError } from '@strandline/core';
 import { describe, expect, it } from 'vitest';
@@ -73,8 +73,8 @@ function outcome<T>(call: () => T): T | StrandlineError {
 describe('a compressed transaction', () => {
   const transaction = fc.tuple(fc.array(event, { minLength: 1, maxLength: 6 }), fc.boolean());
 
-  it('expands to its events', () => {
-    fc.assert(
+  it('expands to its events', async () => {
+    await fc.assert(
       fc.property(transaction, ([events, isZstd]) => {
         const expanded = [...expandPayload(body(Buffer.concat(events), isZstd))].map((each) =>
           Buffer.from(each),
@@ -84,8 +84,8 @@ describe('a compressed transaction', () => {
     );
   });
 
-  it('is refused if it is truncated, so that no event is lost silently', () => {
-    fc.assert(
+  it('is refused if it is truncated, so that no event is lost silently', async () => {
+    await fc.assert(
       fc.property(transaction, fc.nat(4_000), ([events, isZstd], at) => {
         const whole = body(Buffer.concat(events), isZstd);
         const result = outcome(() => [...expandPayload(whole.subarray(0, at % whole.length))]);
@@ -95,8 +95,8 @@ describe('a compressed transaction', () => {
     );
   });
 
-  it('if damaged, is refused or expands to events of their declared lengths', () => {
-    fc.assert(
+  it('if damaged, is refused or expands to events of their declared lengths', async () => {
+    await fc.assert(
       fc.property(transaction, damage, ([events, isZstd], [at, byte, how]) => {
         const content = Buffer.concat(events);
         const result = outcome(() =>
@@ -157,8 +157,8 @@ const rowsEvent = event.map((bytes) => {
 });
 
 describe('a packet of the dump', () => {
-  it('is refused before its rows are emitted if zongji reads past its end', () => {
-    fc.assert(
+  it('is refused before its rows are emitted if zongji reads past its end', async () => {
+    await fc.assert(
       fc.property(
         rowsEvent,
         fc.integer({ min: 1, max: 60 }),
@@ -175,8 +175,8 @@ describe('a packet of the dump', () => {
     );
   });
 
-  it('is accepted with a correct checksum, and refused with any one bit flipped', () => {
-    fc.assert(
+  it('is accepted with a correct checksum, and refused with any one bit flipped', async () => {
+    await fc.assert(
       fc.property(rowsEvent, fc.nat(600), fc.nat(), (head, padding, bit) => {
         const bytes = Buffer.concat([head, Buffer.alloc(padding, bit)]);
         const { reader, seen } = reading({}, 4);
@@ -193,8 +193,8 @@ describe('a packet of the dump', () => {
     );
   });
 
-  it('is accepted if zongji reads all or part of it', () => {
-    fc.assert(
+  it('is accepted if zongji reads all or part of it', async () => {
+    await fc.assert(
       fc.property(rowsEvent, fc.nat(10), (bytes, left) => {
         const { reader, seen } = reading({ reads: ({ offset, end }) => end - offset - left });
         reader.read(packetOf(bytes, 0));
@@ -203,14 +203,14 @@ describe('a packet of the dump', () => {
     );
   });
 
-  it('with a truncated GTID, BEGIN or commit event is decoded or refused', () => {
+  it('with a truncated GTID, BEGIN or commit event is decoded or refused', async () => {
     const types = fc.constantFrom(
       EVENT_TYPES.gtid,
       EVENT_TYPES.mariadbGtid,
       EVENT_TYPES.query,
       EVENT_TYPES.xid,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(types, fc.uint8Array({ maxLength: 60 }), (type, content) => {
         const bytes = Buffer.concat([Buffer.alloc(HEADER_LENGTH), content]);
         bytes.writeUInt8(type, HEADER.type);
@@ -265,8 +265,8 @@ describe('binary JSON', () => {
     '0001000f000b0001000561020002000c0005ffff05ffff',
   ].map((hex) => Buffer.from(hex, 'hex'));
 
-  it('if damaged, gives valid JSON or an error', () => {
-    fc.assert(
+  it('if damaged, gives valid JSON or an error', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...samples), damage, (sample, [at, byte, how]) => {
         const bytes = damaged(sample, at, byte, how);
         let text: string;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EVENT_TYPES, HEADER, HEADER_LENGTH, type GtidEvent } from '../src/protocol/binlog-events.js';
 import { Framing } from '../src/protocol/framing.js';
@@ -79,8 +79,8 @@ describe('the events that frame a transaction are read without zongji', () => {
     });
   });
 
-  it('a GTID number only if it is exact', () => {
-    fc.assert(
+  it('a GTID number only if it is exact', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 1n, max: 2n ** 63n - 1n }), (number) => {
         const mysql = read(EVENT_TYPES.gtid, mysqlGtid(UUID, number)) as GtidEvent | null;
         const mariadb = read(EVENT_TYPES.mariadbGtid, mariadbGtid(0, number, 0)) as GtidEvent | null;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ExecutedGtidTracker, parseExecuted, withGtid } from '../src/position/gtids.js';
 
@@ -46,8 +46,8 @@ const EVERY = SOURCES.flatMap((source) =>
 const isIn = (small: Model, large: Model): boolean => [...small].every((gtid) => large.has(gtid));
 
 describe('a GTID set of MySQL, against a plain set', () => {
-  it('contains exactly its GTIDs, also around holes', () => {
-    fc.assert(
+  it('contains exactly its GTIDs, also around holes', async () => {
+    await fc.assert(
       fc.property(intervals, fc.boolean(), (all, odd) => {
         const [set, model] = [parseExecuted('mysql', written(all, odd)), modelOf(all)];
         expect(EVERY.filter((gtid) => set.contains(gtid))).toEqual(EVERY.filter((gtid) => model.has(gtid)));
@@ -55,8 +55,8 @@ describe('a GTID set of MySQL, against a plain set', () => {
     );
   });
 
-  it('has one canonical text, which parses back to it', () => {
-    fc.assert(
+  it('has one canonical text, which parses back to it', async () => {
+    await fc.assert(
       fc.property(intervals, fc.boolean(), fc.boolean(), (all, odd, backwards) => {
         const model = modelOf(all);
         const singles = [...model].map((gtid) => {
@@ -73,9 +73,9 @@ describe('a GTID set of MySQL, against a plain set', () => {
     );
   });
 
-  it('covers another one exactly when it has each of its GTIDs', () => {
+  it('covers another one exactly when it has each of its GTIDs', async () => {
     const related = fc.tuple(intervals, intervals, fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(related, fc.boolean(), ([some, more, within], odd) => {
         const [small, large] = within ? [some, [...some, ...more]] : [some, more];
         const expected = isIn(modelOf(small), modelOf(large));
@@ -85,8 +85,8 @@ describe('a GTID set of MySQL, against a plain set', () => {
     );
   });
 
-  it('becomes the union when a GTID is added', () => {
-    fc.assert(
+  it('becomes the union when a GTID is added', async () => {
+    await fc.assert(
       fc.property(intervals, fc.constantFrom(...EVERY), (all, gtid) => {
         const { text } = parseExecuted('mysql', written(all, false));
         const model = new Set([...modelOf(all), gtid]);
@@ -99,9 +99,9 @@ describe('a GTID set of MySQL, against a plain set', () => {
     );
   });
 
-  it('counts up to 2^63 - 1', () => {
+  it('counts up to 2^63 - 1', async () => {
     const number = fc.bigInt({ min: 2n, max: 2n ** 63n - 2n });
-    fc.assert(
+    await fc.assert(
       fc.property(number, fc.bigInt({ min: 0n, max: 1_000n }), (first, length) => {
         const last = first + length < 2n ** 63n - 1n ? first + length : first;
         const set = parseExecuted('mysql', `${A}:${String(first)}-${String(last)}`);
@@ -124,8 +124,8 @@ const entries = (all: Domains): string[] =>
   );
 
 describe('a GTID position of MariaDB, against a map of its domains', () => {
-  it('contains every GTID up to the last one of its domain', () => {
-    fc.assert(
+  it('contains every GTID up to the last one of its domain', async () => {
+    await fc.assert(
       fc.property(
         domains,
         fc.constantFrom('0', '1', '10', '2'),
@@ -140,8 +140,8 @@ describe('a GTID position of MariaDB, against a map of its domains', () => {
     );
   });
 
-  it('has one canonical text, whatever the order of its domains', () => {
-    fc.assert(
+  it('has one canonical text, whatever the order of its domains', async () => {
+    await fc.assert(
       fc.property(domains, (all) => {
         const { text } = parseExecuted('mariadb', entries(all).join(','));
         expect(parseExecuted('mariadb', ` ${entries(all).reverse().join(', ')}`).text).toBe(text);
@@ -150,8 +150,8 @@ describe('a GTID position of MariaDB, against a map of its domains', () => {
     );
   });
 
-  it('covers another one exactly when the other is ahead in no domain', () => {
-    fc.assert(
+  it('covers another one exactly when the other is ahead in no domain', async () => {
+    await fc.assert(
       fc.property(domains, domains, (small, large) => {
         const known = large as Partial<Domains>;
         const expected = Object.entries(small).every(
@@ -163,8 +163,8 @@ describe('a GTID position of MariaDB, against a map of its domains', () => {
     );
   });
 
-  it('takes an added GTID as the last of its domain', () => {
-    fc.assert(
+  it('takes an added GTID as the last of its domain', async () => {
+    await fc.assert(
       fc.property(
         domains,
         fc.constantFrom('0', '1', '2'),
@@ -208,8 +208,8 @@ describe('arbitrary text as a GTID set', () => {
 
   it.each(['mysql', 'mariadb'] as const)(
     'of %s is refused with MYSQL_POSITION, or parses to a stable text',
-    (flavour) => {
-      fc.assert(
+    async (flavour) => {
+      await fc.assert(
         fc.property(any, (text) => {
           let read;
           try {

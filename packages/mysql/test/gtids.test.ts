@@ -1,5 +1,5 @@
 import { GtidSet, MariadbGtidPosition } from '@vlasky/zongji';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ExecutedGtidTracker, parseExecuted, withGtid, type Flavour } from '../src/position/gtids.js';
 
@@ -120,8 +120,8 @@ describe('a history', () => {
         ),
       );
 
-  it('has the same text as the equivalent MySQL set', () => {
-    fc.assert(
+  it('has the same text as the equivalent MySQL set', async () => {
+    await fc.assert(
       fc.property(gtids(`${A}:`, `${B}:`, `${A}:shop:`, `${A}:zoo:`), (added) => {
         const history = new ExecutedGtidTracker('mysql', '');
         const set = new GtidSet();
@@ -135,8 +135,8 @@ describe('a history', () => {
     );
   });
 
-  it('has the same text as the equivalent MariaDB position', () => {
-    fc.assert(
+  it('has the same text as the equivalent MariaDB position', async () => {
+    await fc.assert(
       fc.property(gtids('0-1-', '0-11-', '10-1-', '1-1-'), (added) => {
         const history = new ExecutedGtidTracker('mariadb', '');
         const position = new MariadbGtidPosition();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EVENT_TYPES, HEADER_LENGTH } from '../src/protocol/binlog-events.js';
 import { BinlogEventFilter } from '../src/protocol/event-filter.js';
@@ -62,8 +62,8 @@ const read = (type: number, bytes: Buffer, table = outbox(), end = bytes.length)
 describe('plain rows', () => {
   const one = { c0: 1, c1: 'k', c3: Buffer.from('payload') };
 
-  it('have the values that were written, in both formats', () => {
-    fc.assert(
+  it('have the values that were written, in both formats', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(23, 30), fc.array(row, { minLength: 1 }), (type, rows) => {
         expect(read(type, insert(type, rows))?.rows).toEqual(rows.map(byIndex));
       }),

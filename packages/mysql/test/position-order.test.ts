@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ExecutedGtidTracker, type Flavour } from '../src/position/gtids.js';
 import { PositionOrder } from '../src/position/position-order.js';
@@ -45,8 +45,8 @@ const position: fc.Arbitrary<LogPosition> = fc.record({
 });
 
 describe('the text of a position', () => {
-  it('reads back as it was written, and prints the same again', () => {
-    fc.assert(
+  it('reads back as it was written, and prints the same again', async () => {
+    await fc.assert(
       fc.property(position, (point) => {
         const text = formatPosition(point);
         expect(parsePosition(text)).toEqual(point);
@@ -56,7 +56,7 @@ describe('the text of a position', () => {
     );
   });
 
-  it('if edited, is parsed completely or refused with MYSQL_POSITION', () => {
+  it('if edited, is parsed completely or refused with MYSQL_POSITION', async () => {
     const changed = fc
       .tuple(position, fc.nat(), fc.constantFrom('', ';', ':', '@', '0', '-', ',', 'x', ' ', '\n'), fc.nat(2))
       .map(([point, index, put, left]) => {
@@ -69,7 +69,7 @@ describe('the text of a position', () => {
       fc.string({ unit: fc.constantFrom(...Array.from(';:1@a.-')) }),
       changed,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(any, (text) => {
         let read;
         try {
@@ -159,8 +159,8 @@ const writes = fc.array(fc.tuple(fc.nat(2), fc.boolean()), { minLength: 1, maxLe
 describe('the order of positions', () => {
   it.each(['mysql', 'mariadb'] as const)(
     'on %s is commit order, whatever the GTID numbers and the server of each position',
-    (flavour) => {
-      fc.assert(
+    async (flavour) => {
+      await fc.assert(
         fc.property(writes, fc.boolean(), (all, failedOver) => {
           const log = gtidsOf(flavour, all);
           const order = new PositionOrder(flavour);
@@ -183,7 +183,7 @@ describe('the order of positions', () => {
     },
   );
 
-  it('without GTIDs follows the file number and offset', () => {
+  it('without GTIDs follows the file number and offset', async () => {
     const point = fc.record({
       number: fc.oneof(fc.nat(12), fc.integer({ min: 999_990, max: 1_000_010 })),
       offset,
@@ -216,7 +216,7 @@ describe('the order of positions', () => {
         at: { file: `binlog.${String(number).padStart(6, '0')}`, offset: from },
       });
     const order = new PositionOrder('mysql');
-    fc.assert(
+    await fc.assert(
       fc.property(point, point, (a, b) => {
         const expected = rank(a) === rank(b) ? 0 : rank(a) < rank(b) ? -1 : 1;
         expect(Math.sign(order.compare(printed(a), printed(b)))).toBe(expected);
@@ -224,6 +224,6 @@ describe('the order of positions', () => {
       { numRuns: 2_000 },
     );
     const asText = fc.property(point, point, (a, b) => rank(a) < rank(b) === printed(a) < printed(b));
-    expect(fc.check(asText, { numRuns: 10_000 }).failed).toBe(true);
+    await expect(fc.assert(asText, { numRuns: 10_000 })).rejects.toThrow('Counterexample');
   });
 });

@@ -106,9 +106,10 @@ export const limitsSchema = z
 
 /** What is in it comes with requests: it is looked at when it is used, and is never a wrong option. */
 export const traceSchema = z
-  .union([z.literal(false), z.custom<GivenTrace>((trace) => typeof trace === 'object' && trace !== null)], {
-    error: 'must be { traceparent, tracestate }, or false',
-  })
+  .custom<GivenTrace | false>(
+    (trace) => trace === false || (typeof trace === 'object' && trace !== null),
+    'must be { traceparent, tracestate }, or false',
+  )
   .optional();
 
 const schema = z.strictObject({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { insertEvent, type InsertOptions } from '@strandline/outbox';
 import { describe, expect, test } from 'vitest';
 import { recorded } from './recorded.js';
@@ -31,7 +31,7 @@ const shared = { a: [1] };
 
 test('any JSON value is the text that JSON.stringify makes', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.jsonValue({ stringUnit: 'grapheme' }), async (value) => {
+    fc.property(fc.jsonValue({ stringUnit: 'grapheme' }), async (value) => {
       expect(await written(value)).toBe(value === null ? null : JSON.stringify(value));
     }),
   );

@@ -1,5 +1,5 @@
 import { isUndeliverable, StrandlineError } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Decoder } from '../src/protocol/decoder.js';
 import type { PostgresEvent } from '../src/protocol/event.js';
@@ -78,8 +78,8 @@ function sent({ id, key, payloadText }: PostgresEvent): Buffer {
 }
 
 describe('a damaged row', () => {
-  it('is refused, skipped as a row of another table, or decoded exactly as its bytes say', () => {
-    fc.assert(
+  it('is refused, skipped as a row of another table, or decoded exactly as its bytes say', async () => {
+    await fc.assert(
       fc.property(cells, damage, (row, [at, byte, how]) => {
         const bytes = damaged(insert(TABLE_OID, row), at, byte, how);
         const result = decoded(bytes);
@@ -111,8 +111,8 @@ describe('a damaged row', () => {
 });
 
 describe('a damaged logical message', () => {
-  it('is refused, skipped for its prefix, or decoded exactly as its bytes say', () => {
-    fc.assert(
+  it('is refused, skipped for its prefix, or decoded exactly as its bytes say', async () => {
+    await fc.assert(
       fc.property(json, damage, (content, [at, byte, how]) => {
         const bytes = damaged(message('shop', content), at, byte, how);
         const result = decoded(bytes);
@@ -139,8 +139,8 @@ describe('other messages', () => {
     fc.bigInt({ min: 0n, max: 0xffff_ffffn }).map((lsn) => commit(lsn, lsn + 48n)),
   );
 
-  it('produce no event when damaged', () => {
-    fc.assert(
+  it('produce no event when damaged', async () => {
+    await fc.assert(
       fc.property(whole, damage, (bytes, [at, byte, how]) => {
         const result = decoded(damaged(bytes, at, byte, how));
         if (result instanceof StrandlineError) expect(result.code).toMatch(REFUSED);
@@ -150,8 +150,8 @@ describe('other messages', () => {
     );
   });
 
-  it('produce no event from arbitrary bytes', () => {
-    fc.assert(
+  it('produce no event from arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         const result = decoded(Buffer.from(bytes));
         if (result instanceof StrandlineError) expect(result.code).toMatch(REFUSED);

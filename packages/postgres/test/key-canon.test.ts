@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader } from '../src/protocol/byte-reader.js';
 import { MessageMapper } from '../src/protocol/message-mapper.js';
@@ -51,17 +51,17 @@ const confusing = fc
 const types = fc.constantFrom(...Object.values(OID), 23, 1_700, 2_950, 1_043);
 
 describe('a key', () => {
-  it('is the server’s text, the same for every type that a column can have', () => {
-    fc.assert(
+  it('is the server’s text, the same for every type that a column can have', async () => {
+    await fc.assert(
       fc.property(confusing, types, (text, type) => {
         expect(keyOf([text], [type], true)).toBe(text);
       }),
     );
   });
 
-  it('of several columns is unique to its list of texts, whatever the column types', () => {
+  it('of several columns is unique to its list of texts, whatever the column types', async () => {
     const several = fc.array(confusing, { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(several, several, types, (a, b, type) => {
         const [one, other] = [keyOf(a), keyOf(b, [type, type, type])];
         expect(one === other).toBe(a.length === b.length && a.every((text, index) => text === b[index]));
@@ -85,9 +85,9 @@ describe('a key', () => {
 });
 
 describe('a key of a message', () => {
-  it('is the text that the same value has as a key column', () => {
+  it('is the text that the same value has as a key column', async () => {
     const number = fc.bigInt().map(String);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(confusing, fc.string({ unit: 'binary' })), number, (text, digits) => {
         expect(keyOfMessage(JSON.stringify({ key: text }))).toBe(text);
         expect(keyOfMessage(`{"key":${digits}}`)).toBe(digits);
@@ -96,13 +96,13 @@ describe('a key of a message', () => {
     );
   });
 
-  it('and the payload are found regardless of the other fields', () => {
+  it('and the payload are found regardless of the other fields', async () => {
     const odd = fc.oneof(
       fc.constantFrom('__proto__', 'constructor', 'toJSON', 'isLosslessNumber', 'value'),
       fc.string(),
     );
     const inner = fc.dictionary(odd, fc.jsonValue(), { maxKeys: 4 }).filter((value) => !('toJSON' in value));
-    fc.assert(
+    await fc.assert(
       fc.property(inner, inner, (payload, more) => {
         const content = JSON.stringify({ ...more, key: 'k', payload });
         const event = new MessageMapper(FIELDS, 'reject').fromContent(content, '0/A0:1', CONTEXT, 1);
@@ -113,9 +113,9 @@ describe('a key of a message', () => {
     );
   });
 
-  it('keeps all its digits, as do nested numbers in the payload', () => {
+  it('keeps all its digits, as do nested numbers in the payload', async () => {
     const digits = fc.bigInt({ min: -(2n ** 200n), max: 2n ** 200n }).map(String);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(digits, { minLength: 1 }), (numbers) => {
         const payload = `{"a":[${numbers.join(',')}],"b":{"c":${numbers[0] ?? '0'}.50}}`;
         const mapper = new MessageMapper(FIELDS, 'reject');
@@ -127,7 +127,7 @@ describe('a key of a message', () => {
 });
 
 describe('columns of any name', () => {
-  it('are all in the event', () => {
+  it('are all in the event', async () => {
     const name = fc.oneof(
       fc.constantFrom('__proto__', 'constructor', 'toString', 'hasOwnProperty', '0', 'prototype'),
       fc.string({ unit: 'grapheme', minLength: 1, maxLength: 8 }),
@@ -135,7 +135,7 @@ describe('columns of any name', () => {
     const columns = fc
       .uniqueArray(name, { minLength: 1, maxLength: 5 })
       .map((all) => all.filter((each) => each !== 'id'));
-    fc.assert(
+    await fc.assert(
       fc.property(columns, (names) => {
         const all = ['id', ...names].map((each) => ({ name: each, typeOid: OID.text }));
         const mapper = new RowMapper(outboxTable({ key: 'id', columns: names }), 't', all, 'reject');

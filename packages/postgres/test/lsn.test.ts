@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatLsn, parseLsn } from '../src/position/lsn.js';
 
@@ -45,8 +45,8 @@ describe('LSN text', () => {
     expect(formatLsn(lsn)).toBe(text);
   });
 
-  it('round-trips for any LSN', () => {
-    fc.assert(
+  it('round-trips for any LSN', async () => {
+    await fc.assert(
       fc.property(anyLsn, (lsn) => {
         expect(parseLsn(formatLsn(lsn))).toBe(lsn);
       }),

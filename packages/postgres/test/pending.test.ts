@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PostgresEvent, type TransactionContext } from '../src/protocol/event.js';
 import { createPending, type PostgresPending } from '../src/stream/pending.js';
@@ -140,14 +140,14 @@ describe('a transaction that is not visible yet', () => {
 });
 
 describe('any stream', () => {
-  it('is returned complete and in order, however it is taken', () => {
+  it('is returned complete and in order, however it is taken', async () => {
     const transactions = fc.array(
       fc.record({ rows: fc.nat(4), takeAfter: fc.boolean(), visible: fc.nat(3) }),
       {
         maxLength: 30,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(transactions, (script) => {
         const pending = createPending();
         const expected: string[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader } from '../src/protocol/byte-reader.js';
 import {
@@ -149,8 +149,8 @@ describe('the reader', () => {
     expect([reader.int64(), reader.uint64()]).toEqual([-2n, 0xffff_ffff_ffff_fffen]);
   });
 
-  it('repeatedText returns the right text whether or not it repeats', () => {
-    fc.assert(
+  it('repeatedText returns the right text whether or not it repeats', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom('paid', 'sent', 'gelöst', 'gelosst', '', '\u00ff\u00ff')),
         (texts) => {
@@ -167,9 +167,9 @@ describe('the reader', () => {
     );
   });
 
-  it('decodes text of any length', () => {
+  it('decodes text of any length', async () => {
     const text = fc.oneof(fc.string({ maxLength: 12 }), fc.string({ maxLength: 12, unit: 'grapheme' }));
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.nat(3), (written, behind) => {
         const bytes = Buffer.from(written, 'utf8');
         const reader = new ByteReader(Buffer.concat([bytes, Buffer.alloc(behind, 'x')]));

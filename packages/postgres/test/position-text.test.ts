@@ -1,5 +1,5 @@
 import { SNAPSHOT_START, snapshotPosition } from '@strandline/source-kit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { comparePositions, logPosition, parsePosition } from '../src/position/position.js';
 
@@ -37,8 +37,8 @@ function damaged(text: fc.Arbitrary<string>): fc.Arbitrary<string> {
 }
 
 describe('the text of a position', () => {
-  it('is unique to the position, and round-trips', () => {
-    fc.assert(
+  it('is unique to the position, and round-trips', async () => {
+    await fc.assert(
       fc.property(point, point, (a, b) => {
         expect(printed(a) === printed(b)).toBe(rank(a) === rank(b));
         const again = parsePosition(printed(a));
@@ -47,7 +47,7 @@ describe('the text of a position', () => {
     );
   });
 
-  it('either parses to a position that round-trips, or is refused with PG_POSITION', () => {
+  it('either parses to a position that round-trips, or is refused with PG_POSITION', async () => {
     const any = fc.oneof(
       fc.string({ unit: 'binary' }),
       fc.string({ unit: fc.constantFrom(...Array.from('0A/:f9-')), maxLength: 22 }),
@@ -55,7 +55,7 @@ describe('the text of a position', () => {
       damaged(fc.array(fc.string()).map((row) => snapshotPosition(row))),
       damaged(fc.constant(SNAPSHOT_START)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(any, (text) => {
         let read;
         try {
@@ -84,8 +84,8 @@ describe('the order of positions', () => {
     { weight: 1, arbitrary: fc.constant({ text: SNAPSHOT_START, rank: 0n }) },
   );
 
-  it('is the start snapshot first, then by LSN and ordinal', () => {
-    fc.assert(
+  it('is the start snapshot first, then by LSN and ordinal', async () => {
+    await fc.assert(
       fc.property(fc.array(any, { maxLength: 30 }), (points) => {
         const byModel = points.toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : 0));
         const sorted = points.map(({ text }) => text).sort((a, b) => comparePositions(a, b));
@@ -94,8 +94,8 @@ describe('the order of positions', () => {
     );
   });
 
-  it('is total and transitive', () => {
-    fc.assert(
+  it('is total and transitive', async () => {
+    await fc.assert(
       fc.property(any, any, any, ({ text: a }, { text: b }, { text: c }) => {
         const [ab, ba] = [comparePositions(a, b), comparePositions(b, a)];
         expect(Math.sign(ab) + Math.sign(ba)).toBe(0);
@@ -104,8 +104,8 @@ describe('the order of positions', () => {
     );
   });
 
-  it('differs from the order of their texts', () => {
+  it('differs from the order of their texts', async () => {
     const asText = fc.property(point, point, (a, b) => rank(a) < rank(b) === printed(a) < printed(b));
-    expect(fc.check(asText, { numRuns: 10_000 }).failed).toBe(true);
+    await expect(fc.assert(asText, { numRuns: 10_000 })).rejects.toThrow('Counterexample');
   });
 });

@@ -1,5 +1,5 @@
 import { SNAPSHOT_START, snapshotPosition } from '@strandline/source-kit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatLsn } from '../src/position/lsn.js';
 import { compareLog, logPosition, parsePosition } from '../src/position/position.js';
@@ -37,8 +37,8 @@ describe('a position in the log', () => {
     expect(parsePosition('16/B374D848:3')).toEqual({ kind: 'log', lsn: 0x16_b374_d848n, ordinal: 3 });
   });
 
-  it('round-trips through its text', () => {
-    fc.assert(
+  it('round-trips through its text', async () => {
+    await fc.assert(
       fc.property(point, ({ lsn, ordinal }) => {
         expect(parsePosition(logPosition(lsn, ordinal))).toEqual({ kind: 'log', lsn, ordinal });
       }),
@@ -64,8 +64,8 @@ describe('a position in the log', () => {
     expect(compareLog(inLog('0/00000009:1'), inLog('0/10:1'))).toBeLessThan(0);
   });
 
-  it('is ordered by LSN and then by ordinal', () => {
-    fc.assert(
+  it('is ordered by LSN and then by ordinal', async () => {
+    await fc.assert(
       fc.property(point, point, (a, b) => {
         const byNumbers = a.lsn === b.lsn ? Math.sign(a.ordinal - b.ordinal) : a.lsn < b.lsn ? -1 : 1;
         const printed = ({ lsn, ordinal }: typeof a): string => `${formatLsn(lsn)}:${String(ordinal)}`;
@@ -82,8 +82,8 @@ describe('a position in the start snapshot', () => {
     expect(parsePosition(SNAPSHOT_START)).toEqual({ kind: 'snapshot', row: null });
   });
 
-  it('keeps values with any characters', () => {
-    fc.assert(
+  it('keeps values with any characters', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ unit: 'binary' }), { minLength: 1 }), (row) => {
         expect(parsePosition(snapshotPosition(row))).toEqual({ kind: 'snapshot', row });
       }),

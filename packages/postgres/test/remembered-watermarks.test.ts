@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RememberedWatermarks } from '../src/stream/remembered-watermarks.js';
 
@@ -61,8 +61,8 @@ describe('for any sequence of saves and releases', () => {
     { minLength: 1, maxLength: 400 },
   );
 
-  it('the released LSN is a saved one, only grows, and respects the age and size limits', () => {
-    fc.assert(
+  it('the released LSN is a saved one, only grows, and respects the age and size limits', async () => {
+    await fc.assert(
       fc.property(steps, (history) => {
         const watermarks = new RememberedWatermarks({ age: AGE, bytes: BYTES }, 0n, 0);
         const saves = [{ lsn: 0n, at: 0 }];

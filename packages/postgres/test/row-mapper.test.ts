@@ -1,5 +1,5 @@
 import { isUndeliverable, LazyEvent } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader } from '../src/protocol/byte-reader.js';
 import type { OutboxTable } from '@strandline/source-kit';
@@ -141,8 +141,8 @@ describe('the mapped columns', () => {
 });
 
 describe('values', () => {
-  it('of any text are kept', () => {
-    fc.assert(
+  it('of any text are kept', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme' }), fc.string({ unit: 'grapheme' }), (key, payload) => {
         const text = (value: string): string => value.replaceAll('\0', '');
         const event = map({ id: '1', key: text(key), payload: text(payload) }, { payload: 'payload' });
@@ -216,8 +216,8 @@ describe('a key of several columns', () => {
     expect(map({ id: '1', ...cells }, { key: ['a', 'b'] }).key).toBe(key);
   });
 
-  it('differs for different values, even if their concatenation is equal', () => {
-    fc.assert(
+  it('differs for different values, even if their concatenation is equal', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.string(), fc.string(), fc.string(), (a, b, c, d) => {
         const one = map({ id: '1', a, b }, { key: ['a', 'b'] }).key;
         const two = map({ id: '1', a: c, b: d }, { key: ['a', 'b'] }).key;

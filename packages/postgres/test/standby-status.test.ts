@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { standbyStatus } from '../src/protocol/replication-connection.js';
 
@@ -12,8 +12,8 @@ describe('the standby status', () => {
     );
   });
 
-  it('reports exactly the LSN that it is given, and not the byte after it', () => {
-    fc.assert(
+  it('reports exactly the LSN that it is given, and not the byte after it', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), fc.boolean(), (lsn, reply) => {
         const status = standbyStatus(lsn, lsn, reply, MILLIS_2000);
         expect(status).toHaveLength(34);

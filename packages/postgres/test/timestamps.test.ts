@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatMicros, parseMicros, toPostgresMicros } from '../src/position/timestamps.js';
 
@@ -14,8 +14,8 @@ describe('commit times', () => {
     expect(formatMicros(micros)).toBe(text);
   });
 
-  it('keep every microsecond', () => {
-    fc.assert(
+  it('keep every microsecond', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 200n * 365n * 86_400_000_000n }), (micros) => {
         const text = formatMicros(micros);
         expect(text).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/);
@@ -27,8 +27,8 @@ describe('commit times', () => {
 });
 
 describe('parsed times', () => {
-  it('are read to the microsecond, as they are printed', () => {
-    fc.assert(
+  it('are read to the microsecond, as they are printed', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -900_000_000_000_000n, max: 200n * 365n * 86_400_000_000n }), (micros) => {
         expect(parseMicros(formatMicros(micros))).toBe(micros);
       }),

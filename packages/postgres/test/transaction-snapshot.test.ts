@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { TransactionSnapshot } from '../src/position/transaction-snapshot.js';
 
@@ -64,14 +64,14 @@ describe('when transaction ids wrap around', () => {
     expect(new TransactionSnapshot('3000000000:3000000010:').covers(3_000_000_010)).toBe(false);
   });
 
-  it('the result matches that of the 64-bit ids, as long as they are less than 2^31 apart', () => {
+  it('the result matches that of the 64-bit ids, as long as they are less than 2^31 apart', async () => {
     const ids = fc
       .record({
         xmax: fc.integer({ min: 3 * SPAN, max: 2 ** 50 }),
         away: fc.integer({ min: 1 - SPAN / 2, max: SPAN / 2 - 1 }),
       })
       .map(({ xmax, away }) => ({ xmax, xid: xmax + away }));
-    fc.assert(
+    await fc.assert(
       fc.property(ids, fc.array(fc.nat(40)), ({ xmax, xid }, back) => {
         const xmin = xmax - 40;
         const inProgress = [...new Set(back.map((n) => xmin + n).filter((id) => id < xmax))];

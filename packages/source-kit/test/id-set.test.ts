@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IdSet } from '../src/snapshot/id-set.js';
 
@@ -50,13 +50,13 @@ describe('IdSet', () => {
     expect(added.slice(300)).not.toContain(true);
   });
 
-  it('agrees with a plain Set for any ids in any order, before and after merging', () => {
+  it('agrees with a plain Set for any ids in any order, before and after merging', async () => {
     const id = fc.oneof(
       { weight: 8, arbitrary: fc.nat(300).map(String) },
       { weight: 1, arbitrary: fc.bigInt({ min: 2n ** 53n - 3n, max: 2n ** 53n + 3n }).map(String) },
       { weight: 1, arbitrary: fc.constantFrom('', '00', '01', '-1', '1.0', '9007199254740992', 'a-uuid') },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(id, { maxLength: 200 }), fc.constantFrom(5, 1_000), (added, limit) => {
         const ids = new IdSet(limit);
         const known = new Set<string>();

@@ -1,5 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Pending } from '../src/stream/pending.js';
 
@@ -26,8 +26,8 @@ describe('Pending', () => {
     { maxLength: 12 },
   );
 
-  it('returns the visible events in order, with the position that they reach', () => {
-    fc.assert(
+  it('returns the visible events in order, with the position that they reach', async () => {
+    await fc.assert(
       fc.property(transactions, (given) => {
         const pending = create();
         const model: { id: string | null; visible: boolean; end: string | null }[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { stringifyJson } from 'strandline';
 import { runPipeline, testEvent } from 'strandline/testing';
 import { expect, test } from 'vitest';
@@ -54,7 +54,7 @@ test('invalid JSON with a large integer stays invalid', () => {
   expect(() => parsed(`[0${String(ID)}]`)).toThrow(expect.objectContaining({ code: 'EVENT_JSON' }));
 });
 
-test('stringifyJson writes what is read back', () => {
+test('stringifyJson writes what is read back', async () => {
   const large = fc.bigInt({ min: 2n ** 53n, max: 2n ** 80n });
   const leaf = fc.oneof(
     large,
@@ -63,7 +63,7 @@ test('stringifyJson writes what is read back', () => {
     fc.maxSafeInteger(),
     fc.string(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.dictionary(fc.oneof(fc.string(), large.map(String)), leaf)), (value) => {
       expect(parsed(stringifyJson(value))).toEqual(value);
     }),

@@ -7,7 +7,8 @@ import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
 const POOLS = {
   postgres: "import pg from 'pg'; const pool = new pg.Pool({ connectionString: process.env.APP_URL });",
-  mysql: "import { createPool } from 'mysql2/promise'; const pool = createPool(process.env.APP_URL);",
+  mysql:
+    "import { createPool } from 'mysql2/promise'; const pool = createPool({ uri: process.env.APP_URL, allowPublicKeyRetrieval: true });",
 };
 
 /** What a restore without owners and grants leaves of the SQL store. */

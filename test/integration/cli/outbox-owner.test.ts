@@ -43,7 +43,10 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       await configure();
       const [client, pool] = isPostgres
         ? ["import pg from 'pg';", "new pg.Pool({ connectionString: env('DATABASE_URL') })"]
-        : ["import { createPool } from 'mysql2/promise';", "createPool(env('DATABASE_URL'))"];
+        : [
+            "import { createPool } from 'mysql2/promise';",
+            "createPool({ uri: env('DATABASE_URL'), allowPublicKeyRetrieval: true })",
+          ];
       const source = isPostgres ? 'postgres' : 'mysql';
       writeFileSync(
         folder.file(CONFIG),

@@ -112,7 +112,11 @@ describe('on MySQL', { timeout: 120_000 }, () => {
     const { project, root, admin, role, env } = await site('metadata');
     const app = loginAs(root, `${role}_p`);
     await runSql(root, `create user ${role}_p identified by 'secret'`, `grant select on outbox to ${role}_p`);
-    project.configure('mysql', { orders: {} }, `handle: inbox(createPool('${app}'), () => {})`);
+    project.configure(
+      'mysql',
+      { orders: {} },
+      `handle: inbox(createPool({ uri: '${app}', allowPublicKeyRetrieval: true }), () => {})`,
+    );
     const { stdout } = await project.folder.ask(['setup', '--json', '--url', mayGrant ? admin : app], env);
     const { steps } = JSON.parse(stdout) as { steps: { text: string }[] };
     expect(steps.find(({ text }) => /^GRANT .*strandline_inbox/.test(text))).toMatchObject({

@@ -130,7 +130,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       await shop.pay(1);
       const open = isPostgres
         ? new pg.Client(server.url('line'))
-        : await createConnection(server.url('line'));
+        : await createConnection({ uri: server.url('line'), allowPublicKeyRetrieval: true });
       if (open instanceof pg.Client) await open.connect();
       onTestFinished(() => open.end());
       const inOpen = (text: string) => (open as pg.Client).query(text);
@@ -404,6 +404,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     const connect = (uri: string) =>
       createConnection({
         uri,
+        allowPublicKeyRetrieval: true,
         dateStrings: true,
         jsonStrings: true,
         supportBigNumbers: true,

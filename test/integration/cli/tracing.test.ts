@@ -1,10 +1,6 @@
 import { context, SpanKind, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base';
+import { TracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import { testDatabase } from '@strandline/test-kit';
 import { tracing } from '@strandline/telemetry/tracing';
 import { definePipeline, memoryOffsets, postgres } from 'strandline';
@@ -15,7 +11,7 @@ const SPAN = '00f067aa0ba902b7';
 
 test('the span of an event leads from who wrote the row to what its handler asked the database', async () => {
   const exporter = new InMemorySpanExporter();
-  const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] });
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   const tracer = provider.getTracer('test');
   await using db = await testDatabase();

@@ -18,7 +18,9 @@ describe.each(databaseKinds)('on %s', (kind) => {
   test('the log gives each row as it was written, and the table as it is, through random migrations', async () => {
     await using stage = await TenantStage.create(kind);
     const { database } = stage;
-    const tables = FAMILIES[kind].map((family, index) => new MigratedTable(stage, family, index));
+    const tables = await Promise.all(
+      FAMILIES[kind].map((family, index) => MigratedTable.draw(stage, family, index)),
+    );
     await using paths = new Paths(kind, database, {
       outbox: { table: 'outbox', ...MAPPING },
       outboxes: { table: `${kind === 'postgres' ? 'public' : database.name}.t*`, ...MAPPING },

@@ -103,7 +103,7 @@ describe('postgres', () => {
         await sql.query(
           `ALTER TABLE ${table} DROP gone, ADD added float DEFAULT random(), ALTER id TYPE int`,
         );
-        await postgres.insertDrawn(sql, columns, drawn(columns, 0), table);
+        await postgres.insertDrawn(sql, columns, await drawn(columns, 0), table);
         found.push(await postgres.selected(sql, columns.length, table));
       }
       return found;
@@ -154,7 +154,7 @@ describe('postgres', () => {
       const rows: unknown[][] = [];
       for (const [index, column] of columns.entries()) {
         const table = named[index] ?? '';
-        await postgres.insertDrawn(sql, [column], [someValues(column)], table);
+        await postgres.insertDrawn(sql, [column], [await someValues(column)], table);
         for (const [id, [text]] of await postgres.selected(sql, 1, table))
           rows.push([
             column.type,
@@ -220,7 +220,7 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
       const rows: unknown[][] = [];
       for (const [index, column] of columns.entries()) {
         const { type, print } = column;
-        const values = someValues(column).map((value, row) => `(${String(row)}, ${value})`);
+        const values = (await someValues(column)).map((value, row) => `(${String(row)}, ${value})`);
         await sql.query(`insert into t${String(index)} values ${values.join(', ')}`);
         const format = type === 'json' ? 'json' : print === 'bytes' ? 'bytes' : 'text';
         for (const [text] of (await selected(sql, [column], `t${String(index)}`)).values())

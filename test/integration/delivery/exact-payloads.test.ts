@@ -40,7 +40,7 @@ test.each(sourceKinds)(
     );
     const pool = app.isPostgres
       ? new pg.Pool({ connectionString: app.adminUrl })
-      : mysql.createPool(app.adminUrl);
+      : mysql.createPool({ uri: app.adminUrl, allowPublicKeyRetrieval: true });
     await using _ = { [Symbol.asyncDispose]: () => pool.end() };
     const executor: Executor = {
       dialect: kind,

@@ -156,7 +156,7 @@ class Reader {
   /** Returns the rows as psql prints them. */
   async #query(text: string): Promise<string> {
     if (this.#url.startsWith('mysql:')) {
-      const connection = await createConnection(this.#url);
+      const connection = await createConnection({ uri: this.#url, allowPublicKeyRetrieval: true });
       try {
         await connection.query(text);
       } finally {

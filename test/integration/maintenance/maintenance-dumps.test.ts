@@ -131,7 +131,11 @@ describe.each(['mysql', 'mariadb'] as const)('our tables on %s', (kind) => {
   }
 
   async function restore(url: string, script: string): Promise<void> {
-    const connection = await mysql.createConnection({ uri: url, multipleStatements: true });
+    const connection = await mysql.createConnection({
+      uri: url,
+      allowPublicKeyRetrieval: true,
+      multipleStatements: true,
+    });
     try {
       await connection.query(script);
     } finally {
@@ -187,7 +191,7 @@ describe.each(['mysql', 'mariadb'] as const)('our tables on %s', (kind) => {
 
     const guide = readFileSync(new URL('../../../docs/guides/backups.md', import.meta.url), 'utf8');
     const query = (/select concat[^]+?;$/m.exec(guide)?.[0] ?? '').replaceAll('shop', name);
-    await using sql = await mysql.createConnection(url);
+    await using sql = await mysql.createConnection({ uri: url, allowPublicKeyRetrieval: true });
     const [renames] = await sql.query<mysql.RowDataPacket[][]>({ sql: query, rowsAsArray: true });
     await runSql(url, `create database ${shop.store}`, ...renames.map(String));
     await service.init();

@@ -68,7 +68,8 @@ class Shop extends InitFolder {
     const list = ['outbox', ...tables.map(({ name }) => String(name))].map((name) => `${name} ${mode}`);
     const client = this.kind === 'postgres' ? new pg.Client(this.admin) : null;
     await client?.connect();
-    this.#locker = client ?? (await mysql.createConnection(this.admin));
+    this.#locker =
+      client ?? (await mysql.createConnection({ uri: this.admin, allowPublicKeyRetrieval: true }));
     const locker = this.#locker;
     // Waiting for several tables of Postgres could deadlock with the pipeline.
     await waitUntil('the lock is granted', async () => {

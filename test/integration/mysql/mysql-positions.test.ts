@@ -353,7 +353,10 @@ function urlOn(server: MysqlServer, db: TestMysqlDatabase): string {
 }
 
 async function createSame(server: MysqlServer, db: TestMysqlDatabase): Promise<void> {
-  const connection = await createConnection(await server.createDatabase(db.name));
+  const connection = await createConnection({
+    uri: await server.createDatabase(db.name),
+    allowPublicKeyRetrieval: true,
+  });
   await connection.query(outboxTable);
   await connection.end();
 }

@@ -103,8 +103,8 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
     expect(readFileSync(path.join(root, file), 'utf8').split('\n')[Number(line) - 1]).toContain('validate(');
   });
 
-  test('take a registry of @prometheus-io/client, and keep its type', async () => {
-    const client = path.join(await tools.directory(), 'node_modules', '@prometheus-io', 'client', 'index.js');
+  test('take a registry of prom-client, and keep its type', async () => {
+    const client = path.join(root, 'node_modules', 'prom-client', 'index.js');
     project.write(
       'registry.mts',
       `import { Registry } from '${client}';

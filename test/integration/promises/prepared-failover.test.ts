@@ -30,7 +30,7 @@ async function withInbox(app: VerifyProject): Promise<void> {
   const url = JSON.stringify(app.url);
   const pool = app.isPostgres
     ? `new driver.Pool({ connectionString: ${url}, allowExitOnIdle: true }).on('error', () => {}).on('connect', (c) => c.on('error', () => {}))`
-    : `driver.createPool(${url})`;
+    : `driver.createPool({ uri: ${url}, allowPublicKeyRetrieval: true })`;
   app.edit('import { PermanentError,', `import driver from ${driver};\nimport { inbox, PermanentError,`);
   app.edit(
     'export default',

@@ -39,7 +39,7 @@ class Shop implements AsyncDisposable {
       writeFileSync(app.folder.file(`events-${release}.mjs`), text);
     const [driver, pool] = app.isPostgres
       ? ['pg', `new driver.Pool({ connectionString: '${app.adminUrl}' })`]
-      : ['mysql2/promise', `driver.createPool('${app.adminUrl}')`];
+      : ['mysql2/promise', `driver.createPool({ uri: '${app.adminUrl}', allowPublicKeyRetrieval: true })`];
     app.edit(
       'export default',
       `import driver from '${driver}';
@@ -62,7 +62,7 @@ class Shop implements AsyncDisposable {
   private constructor(readonly app: VerifyProject) {
     this.#pool = app.isPostgres
       ? new pg.Pool({ connectionString: app.adminUrl })
-      : mysql.createPool(app.adminUrl);
+      : mysql.createPool({ uri: app.adminUrl, allowPublicKeyRetrieval: true });
   }
 
   /** Commits the key's next event, as that release would. */

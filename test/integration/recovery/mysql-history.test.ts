@@ -230,7 +230,7 @@ describe.each(bothKinds)('a log reader on a default %s', (kind) => {
     await using db = await outboxDatabase(kind, server.url);
     await using before = await BesideOwner.start(db.url, 'now');
     const { identity } = await inspect(db.url);
-    const xa = await createConnection(db.url);
+    const xa = await createConnection({ uri: db.url, allowPublicKeyRetrieval: true });
     await xa.query("XA START 'x'");
     await insert(xa, 'prepared');
     await xa.query("XA END 'x'");

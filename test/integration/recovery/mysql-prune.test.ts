@@ -129,7 +129,7 @@ test('pruning on MySQL pauses while a replica lags', async () => {
   const { db } = outbox;
   await db.pool.query('ALTER TABLE outbox ADD created_at timestamp(6) NOT NULL DEFAULT current_timestamp(6)');
   await replica.catchUp();
-  const held = await createConnection(replica.url);
+  const held = await createConnection({ uri: replica.url, allowPublicKeyRetrieval: true });
   await held.query('FLUSH TABLES WITH READ LOCK');
   await using stage = new PruneStage(outbox);
   const prune = { keep: 0, ...CONTINUOUSLY, replicas: [replica.url], replicaLag: { time: 500 } };

@@ -209,7 +209,7 @@ class MysqlInboxDatabase extends InboxDatabase {
   }
 
   protected connect(max: number, url: string): Pooled {
-    const pool = mysql.createPool({ uri: url, connectionLimit: max });
+    const pool = mysql.createPool({ uri: url, allowPublicKeyRetrieval: true, connectionLimit: max });
     return { pool, end: () => pool.end() };
   }
 

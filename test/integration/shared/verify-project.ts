@@ -197,7 +197,7 @@ export class VerifyProject implements AsyncDisposable {
         [Symbol.asyncDispose]: () => client.end(),
       };
     }
-    const connection = await mysql.createConnection(this.#admin);
+    const connection = await mysql.createConnection({ uri: this.#admin, allowPublicKeyRetrieval: true });
     return {
       query: async (sql) => (await connection.query<mysql.RowDataPacket[]>(sql))[0],
       [Symbol.asyncDispose]: () => connection.end(),

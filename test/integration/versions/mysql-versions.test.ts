@@ -39,7 +39,7 @@ describe.each(servers)('%s', (name) => {
     await replica.catchUp();
     await replica.promote();
     const url = Object.assign(new URL(replica.url), { pathname: `/${db.name}` }).href;
-    const session = await createConnection(url);
+    const session = await createConnection({ uri: url, allowPublicKeyRetrieval: true });
     await insert(session, 'on the new one');
     await session.end();
     await recordAddress(deadLetters({ mysql: { url }, schema: `strandline_${db.name}` }), 'follower', url);
@@ -74,7 +74,7 @@ describe.each(servers)('%s', (name) => {
     await using db = await outboxDatabase(name, server.url);
     await using follower = await Follower.start(db.url);
     const xid = `'${db.name}','branch',7`;
-    const session = await createConnection(db.url);
+    const session = await createConnection({ uri: db.url, allowPublicKeyRetrieval: true });
     await session.query(`XA START ${xid}`);
     await insert(session, 'x1', 'x2');
     for (const verb of ['XA END', 'XA PREPARE']) await session.query(`${verb} ${xid}`);
@@ -99,7 +99,7 @@ describe.each(servers)('%s', (name) => {
   test('a compressed transaction is delivered whole, without the rows that it rolled back', async () => {
     await using db = await outboxDatabase(name, server.url);
     await using follower = await Follower.start(db.url);
-    const session = await createConnection(db.url);
+    const session = await createConnection({ uri: db.url, allowPublicKeyRetrieval: true });
     const compress = {
       mysql: ['SET SESSION binlog_transaction_compression = ON'],
       mariadb: ['SET GLOBAL log_bin_compress = ON', 'SET GLOBAL log_bin_compress_min_len = 10'],

@@ -41,7 +41,7 @@ export class EffectCounters {
 
   async #ask(sql: string): Promise<{ k: string; n: number }[]> {
     if (isMysql(this.#url)) {
-      const connection = await mysql.createConnection(this.#url);
+      const connection = await mysql.createConnection({ uri: this.#url, allowPublicKeyRetrieval: true });
       try {
         const [rows] = await connection.query<mysql.RowDataPacket[]>(sql);
         return Array.isArray(rows) ? (rows as { k: string; n: number }[]) : [];
@@ -68,7 +68,7 @@ export interface CountingHandler {
 /** Counts the event of a key over an inbox; `then` runs inside the transaction. */
 export function countingHandler(url: string, then: Handler): CountingHandler {
   if (isMysql(url)) {
-    const pool = mysql.createPool(url);
+    const pool = mysql.createPool({ uri: url, allowPublicKeyRetrieval: true });
     const count = 'INSERT INTO effects (k, n) VALUES (?, 1) ON DUPLICATE KEY UPDATE n = n + 1';
     const handle = inbox(pool, async (tx, event, ctx) => {
       await tx.query(count, [event.key]);

@@ -137,7 +137,7 @@ async function createReader(
 
 /** A pool, and which of its connections are nobody's at the moment, by the server's numbers of them. */
 function createPool(url: string): { pool: mysql.Pool; idle: ReadonlySet<number> } {
-  const pool = mysql.createPool({ uri: url, connectionLimit: 10 });
+  const pool = mysql.createPool({ uri: url, allowPublicKeyRetrieval: true, connectionLimit: 10 });
   const idle = new Set<number>();
   pool.on('acquire', ({ threadId }) => void idle.delete(threadId));
   pool.on('release', ({ threadId }) => void idle.add(threadId));

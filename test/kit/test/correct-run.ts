@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Committed } from '../src/checker/commit-order.js';
 import type { HistoryEntry } from '../src/history.js';
 

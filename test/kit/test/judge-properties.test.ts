@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { judge } from '../src/checker/judge.js';
 import { faultless, idsOf, type Judgement } from '../src/checker/judgement.js';
@@ -13,8 +13,8 @@ function judged({ committed, calls, ...options }: Run): Judgement {
   return judge(committed, calls, options);
 }
 
-test('a run that does everything right has no fault, and every duplicate is told', patience, () => {
-  fc.assert(
+test('a run that does everything right has no fault, and every duplicate is told', patience, async () => {
+  await fc.assert(
     fc.property(fc.gen(), (draw) => {
       const run = CorrectRun.of(draw);
       const judgement = judged(run);
@@ -185,8 +185,8 @@ function change(run: Run, draw: Draw, how: (call: HistoryEntry) => Partial<Histo
 }
 
 describe('one fault in a run that does everything else right is found, and no other kind', () => {
-  test.each(Object.entries(faults))('%s', patience, (_, [kind, plant]) => {
-    fc.assert(
+  test.each(Object.entries(faults))('%s', patience, async (_, [kind, plant]) => {
+    await fc.assert(
       fc.property(fc.gen(), (draw) => {
         const run = CorrectRun.of(draw);
         fc.pre(plant(run, draw));

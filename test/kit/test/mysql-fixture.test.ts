@@ -15,7 +15,7 @@ describe.each([
   afterAll(() => server[Symbol.asyncDispose](), 60_000);
 
   const remains = async (name: string): Promise<unknown> => {
-    const connection = await mysql.createConnection(server.url);
+    const connection = await mysql.createConnection({ uri: server.url, allowPublicKeyRetrieval: true });
     const [rows] = await connection.query(
       'SELECT SCHEMA_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ? UNION SELECT User FROM mysql.user WHERE User = ?',
       [name, name],
@@ -43,7 +43,7 @@ describe.each([
   test('goes while its user reads the binlog, and the reader is named', async () => {
     const db = await testMysqlDatabase(kind, server.url);
     const url = Object.assign(new URL(db.url), { pathname: '/' });
-    const reader = await mysql.createConnection(url.href);
+    const reader = await mysql.createConnection({ uri: url.href, allowPublicKeyRetrieval: true });
     reader.on('error', () => undefined);
     await reader.query('SET @master_binlog_checksum = @@global.binlog_checksum');
     const dump = (reader as unknown as { connection: { stream: { write(packet: Buffer): void } } })

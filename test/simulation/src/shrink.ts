@@ -17,12 +17,25 @@ export async function shrunk<Scenario>(
 ): Promise<Scenario> {
   const parts = kind.partsOf(scenario);
   // Imported lazily, because only a failure needs it, and the mutation tests start a hundred processes.
-  const { default: fc } = await import('fast-check');
-  const property = fc.asyncProperty(
+  const fc = await import('fast-check');
+  const property = fc.property(
     fc.tuple(...Array.from({ length: parts }, () => fc.boolean())),
     async (kept) => !(await fails(kind.without(scenario, kept))),
   );
   const everything: Kept = Array.from({ length: parts }, () => true);
-  const { counterexample } = await fc.check(property, { examples: [[[...everything]]], numRuns: 1 });
-  return kind.without(scenario, counterexample?.[0] ?? everything);
+  let smallest = everything;
+  await fc.assert(property, {
+    examples: [[[...everything]]],
+    numRuns: 1,
+    // The default reporter would reject, and a failure is expected here.
+    noDefaultPlugins: true,
+    plugins: [
+      () => ({
+        onAllRunsComplete: ({ counterexample }) => {
+          smallest = counterexample?.[0] ?? everything;
+        },
+      }),
+    ],
+  });
+  return kind.without(scenario, smallest);
 }

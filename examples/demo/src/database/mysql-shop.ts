@@ -45,6 +45,7 @@ export class MysqlShop implements ShopDatabase {
   constructor(url: string, client: string, connections: number) {
     this.#pool = mysql.createPool({
       uri: url,
+      allowPublicKeyRetrieval: true,
       connectionLimit: connections,
       connectAttributes: { program_name: client },
       supportBigNumbers: true,

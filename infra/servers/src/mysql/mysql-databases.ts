@@ -5,7 +5,11 @@ export async function withConnection<T>(
   url: string,
   work: (connection: mysql.Connection) => Promise<T>,
 ): Promise<T> {
-  const connection = await mysql.createConnection({ uri: url, connectTimeout: 10_000 });
+  const connection = await mysql.createConnection({
+    uri: url,
+    allowPublicKeyRetrieval: true,
+    connectTimeout: 10_000,
+  });
   // A server that is killed under an idle connection says so by an event, which must not end the process.
   connection.on('error', () => undefined);
   try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   DEFAULT_FILTER,
@@ -30,8 +30,8 @@ const routes: fc.Arbitrary<Route> = fc.oneof(
   }),
 );
 
-test('a route survives formatting and parsing, for any key', () => {
-  fc.assert(
+test('a route survives formatting and parsing, for any key', async () => {
+  await fc.assert(
     fc.property(routes, (route) => {
       expect(parseRoute(href(route))).toEqual(route);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { changesBetween } from '../../page/text/changes.ts';
 import { formatJson, looksLikeJson } from '../../page/text/json-layout.ts';
@@ -22,8 +22,8 @@ describe('untrusted text', () => {
     expect(visible(text)).toBe(shown);
   });
 
-  test('different texts never look the same', () => {
-    fc.assert(
+  test('different texts never look the same', async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: 'binary', maxLength: 20 }),
         fc.string({ unit: 'binary', maxLength: 20 }),
@@ -57,8 +57,8 @@ describe('a formatted payload', () => {
     expect(formatJson(text).replaceAll(/\n\s*/g, '').replaceAll('": ', '":')).toBe(text);
   });
 
-  test('parses to the same value as the original', () => {
-    fc.assert(
+  test('parses to the same value as the original', async () => {
+    await fc.assert(
       fc.property(fc.json(), (text) => {
         expect(JSON.parse(formatJson(text))).toEqual(JSON.parse(text));
       }),

@@ -6,6 +6,7 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import { ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 import type { CallOrigin } from '../support/call-origin.js';
 import { PipelineError } from '../support/errors.js';
@@ -23,7 +24,7 @@ type Handle = (input: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext)
 export const filterSchema: z.ZodType<Predicate> = z
   .union(
     [
-      z.custom<(event: OutboxEvent) => unknown>(
+      ofType<(event: OutboxEvent) => unknown>(
         (value) => typeof value === 'function' && !types.isAsyncFunction(value),
       ),
       z.strictObject({ types: z.array(z.string()).min(1, 'must name at least one event type') }),

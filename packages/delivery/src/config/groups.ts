@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import { copyEvent, isUndeliverable, parseJsonPath, type JsonPath, type OutboxEvent } from '@strandline/core';
+import { ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 import type { CallOrigin } from '../support/call-origin.js';
 import { rateLimitSchema } from './breaker.js';
@@ -45,7 +46,7 @@ export const groupsSchema = z.strictObject(
         z.strictObject({ column: name }),
         z.strictObject({ payload: path }),
         z.literal('table'),
-        z.custom<GroupFunction>((value) => typeof value === 'function' && !types.isAsyncFunction(value)),
+        ofType<GroupFunction>((value) => typeof value === 'function' && !types.isAsyncFunction(value)),
       ],
       "must be { header }, { column }, { payload }, 'table' or a synchronous function",
     ),

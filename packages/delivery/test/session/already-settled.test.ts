@@ -1,5 +1,5 @@
 import type { PositionRange, Strand } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AlreadySettled } from '../../src/session/already-settled.js';
 import { compare, event, executorFor, offsetAt, pipelineConfig, position } from '../helpers/fixtures.js';
@@ -84,8 +84,8 @@ const stream = fc
   .map((positions) => positions.sort((a, b) => a - b));
 
 describe('against a model', () => {
-  it('gives the same verdict for every position, and keeps the ranges that are not yet passed', () => {
-    fc.assert(
+  it('gives the same verdict for every position, and keeps the ranges that are not yet passed', async () => {
+    await fc.assert(
       fc.property(offset, stream, ({ watermark, ranges }, positions) => {
         const settled = known(watermark, ranges);
         for (const n of positions) {
@@ -98,8 +98,8 @@ describe('against a model', () => {
     );
   });
 
-  it('gives the same verdicts for an offset with overlapping ranges, saved in the middle of one', () => {
-    fc.assert(
+  it('gives the same verdicts for an offset with overlapping ranges, saved in the middle of one', async () => {
+    await fc.assert(
       fc.property(offset, stream, fc.nat(100), ({ watermark, ranges }, positions, cut) => {
         const reached = watermark + cut;
         const passed = ranges
@@ -163,8 +163,8 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
 );
 
 describe('the completed ranges to save', () => {
-  it('cover exactly the events settled in this or an earlier session, even if the order forgets old positions', () => {
-    fc.assert(
+  it('cover exactly the events settled in this or an earlier session, even if the order forgets old positions', async () => {
+    await fc.assert(
       fc.property(offset, steps, fc.integer({ min: 1, max: 5 }), ({ watermark, ranges }, script, batch) => {
         const order = new ForgetfulOrder(watermark, ranges);
         const completed = ranges.map(([first, last]) => ({ first: position(first), last: position(last) }));

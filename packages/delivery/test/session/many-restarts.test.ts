@@ -1,5 +1,5 @@
 import type { Offset, Strand } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { AlreadySettled } from '../../src/session/already-settled.js';
 import { compare, event, executorFor, offsetAt, pipelineConfig, position } from '../helpers/fixtures.js';
@@ -63,8 +63,8 @@ function covers({ watermark, completed }: Offset, n: number): boolean {
   return completed.some(({ first, last }) => Number(first.slice(1)) <= n && n <= Number(last.slice(1)));
 }
 
-it('after any number of crashes, exactly the events that were not saved as settled are redelivered', () => {
-  fc.assert(
+it('after any number of crashes, exactly the events that were not saved as settled are redelivered', async () => {
+  await fc.assert(
     fc.property(script, fc.nat(3), (steps, before) => {
       let saved = offsetAt(0);
       let owner = new Owner(saved, before);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { blame, SuspectSet } from '../../src/threads/blame.js';
 import { hasBegun, nextId } from '../../src/threads/shared-state.js';
@@ -13,8 +13,8 @@ describe('the worker of a key', () => {
     );
   });
 
-  it('is within the number of workers', () => {
-    fc.assert(
+  it('is within the number of workers', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.integer({ min: 1, max: 256 }), (key, count) => {
         const worker = threadOfKey(key, count);
         expect(worker >= 0 && worker < count && Number.isInteger(worker)).toBe(true);

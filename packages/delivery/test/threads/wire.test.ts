@@ -1,5 +1,5 @@
 import { NO_COLUMNS, PermanentError, recordOf, restoreEvent, type OutboxEvent } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { readResult, writeResult, type CallResult } from '../../src/threads/wire/results.js';
 import { ByteReader, ByteWriter } from '../../src/threads/wire/bytes.js';
@@ -61,8 +61,8 @@ describe('a string survives encoding', () => {
     expect(crossed(text)).toBe(text);
   });
 
-  it('for arbitrary strings', () => {
-    fc.assert(
+  it('for arbitrary strings', async () => {
+    await fc.assert(
       fc.property(orNull, (text) => {
         expect(crossed(text)).toBe(text);
       }),
@@ -90,7 +90,7 @@ describe('a call', () => {
     expect(scopes.map(({ replay }) => replay)).toEqual([undefined, false, undefined]);
   });
 
-  it('keeps its scope and all fields of its events, and can be skipped', () => {
+  it('keeps its scope and all fields of its events, and can be skipped', async () => {
     const calls = fc.array(
       fc.record({
         id: fc.nat(),
@@ -108,7 +108,7 @@ describe('a call', () => {
       }),
       { maxLength: 6 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(calls, fc.integer({ min: 0, max: 15 }), (given, levels) => {
         const writer = new CallWriter(8);
         for (const { skipped: _, ...call } of given) writer.add(call, () => levels);

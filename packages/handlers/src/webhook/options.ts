@@ -1,5 +1,5 @@
 import type { Duration, OutboxEvent, Size } from '@strandline/core';
-import { duration, parseConfig, size } from '@strandline/core/schemas';
+import { duration, ofType, parseConfig, size } from '@strandline/core/schemas';
 import { z } from 'zod';
 import type { TlsSettings } from './connector.js';
 import { configError, WebhookError } from './errors.js';
@@ -149,7 +149,7 @@ const origin = z.string().refine((text) => whyNotUrl(text) === null && new URL(t
 });
 
 const callback = <Fn>(): z.ZodType<Fn, Fn> =>
-  z.custom<Fn>((value) => typeof value === 'function', 'must be a function');
+  ofType<Fn>((value) => typeof value === 'function', 'must be a function');
 
 const commonFields = {
   url: z.union([urlText, callback<(event: OutboxEvent) => string>()], { error: whyNotUrlOption }),

@@ -114,6 +114,8 @@ export class Pools {
       connections,
       // A pipelined request would belong to another key, and would have to wait for the response before it.
       pipelining: 1,
+      // With HTTP/2 all keys would share one connection, and `connections` would no longer limit the requests.
+      allowH2: false,
       // The exchange has its own, more precise timeout.
       headersTimeout: 0,
       bodyTimeout: 0,
@@ -123,6 +125,7 @@ export class Pools {
     if (proxy !== null) return proxyAgent(undici, receiver, proxy, { pool, tls, connectTimeout });
     const connect = undici.buildConnector({
       ...tls,
+      allowH2: false,
       timeout: connectTimeout,
       ...(refusePrivateAddresses ? { lookup: publicLookup } : {}),
     });

@@ -55,7 +55,7 @@ export function proxyAgent(
     uri: proxy.origin,
     ...(proxy.authorization === undefined ? {} : { token: proxy.authorization }),
     proxyTunnel: false,
-    requestTls: { ...tls, timeout: connectTimeout },
+    requestTls: { ...tls, allowH2: false, timeout: connectTimeout },
     clientFactory: () => tunnelPool(undici, proxy, connectTimeout),
     factory: (origin, options: object) => new undici.Pool(origin, { ...options, ...pool, ...direct }),
   });
@@ -90,7 +90,7 @@ function proxyConnector(
   proxy: ProxyServer,
   timeout: number,
 ): Undici.buildConnector.connector {
-  const connect = buildConnector({ timeout });
+  const connect = buildConnector({ allowH2: false, timeout });
   const { host, hostname } = new URL(proxy.origin);
   const name = hostname.replace(/^\[|\]$/g, '');
   return (options, callback) => {

@@ -12,7 +12,8 @@ it.each([{}, { connections: 2 }])(
     const handle = webhook({ url: receiver.url(), secret: SECRET, ...options });
     const connectionAt = async (time: number, status: number): Promise<number | undefined> => {
       now = time;
-      receiver.react = (_, response) => response.writeHead(status).end();
+      // undici measures a connection's idle time by the same clock.
+      receiver.react = (_, response) => response.writeHead(status, { 'keep-alive': 'timeout=600' }).end();
       await handle(event(), context()).catch(() => undefined);
       return receiver.received.at(-1)?.connection;
     };

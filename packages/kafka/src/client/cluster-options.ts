@@ -1,6 +1,6 @@
 import type { ConnectionOptions as TlsOptions } from 'node:tls';
 import type { Duration } from '@strandline/core';
-import { duration } from '@strandline/core/schemas';
+import { duration, ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 
 /** A credential. A function is called for each new connection, so that the secret can rotate. */
@@ -81,7 +81,7 @@ export const clusterFields = {
   }),
   clientId: z.string().min(1).max(200).default('strandline'),
   tls: z
-    .union([z.boolean(), z.custom<TlsOptions>((value) => typeof value === 'object' && value !== null)])
+    .union([z.boolean(), ofType<TlsOptions>((value) => typeof value === 'object' && value !== null)])
     .transform((given): TlsOptions | null => (typeof given === 'boolean' ? (given ? {} : null) : given))
     .default(null),
   sasl: sasl.nullable().default(null),

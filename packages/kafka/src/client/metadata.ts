@@ -27,7 +27,11 @@ export interface ClusterView {
 }
 
 /** Topic ids came with version 10. */
-export const METADATA = [metadataV10.api, metadataV11.api, metadataV12.api] as const;
+export const METADATA: readonly (typeof metadataV12.api)[] = [
+  metadataV10.api,
+  metadataV11.api,
+  metadataV12.api,
+];
 
 export function viewOf(response: metadataV12.MetadataResponse): ClusterView {
   const topics = new Map<string, TopicView>();

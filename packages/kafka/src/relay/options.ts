@@ -1,6 +1,6 @@
 import * as zlib from 'node:zlib';
 import type { Duration, OutboxEvent, Size } from '@strandline/core';
-import { duration, parseConfig, size } from '@strandline/core/schemas';
+import { duration, ofType, parseConfig, size } from '@strandline/core/schemas';
 import { clusterFields, type ClusterConfig, type ClusterOptions } from '../client/cluster-options.js';
 import { z } from 'zod';
 import { configError } from './errors.js';
@@ -78,7 +78,7 @@ const MAX_REQUEST_BYTES = 100 * MEBIBYTE;
 const count = z.number().int().positive();
 
 const rule = <Rule>(): z.ZodType<Rule, Rule> =>
-  z.custom<Rule>((value) => typeof value === 'function', 'must be a function');
+  ofType<Rule>((value) => typeof value === 'function', 'must be a function');
 
 const RULES =
   "must be a topic, { byType: 'events.${type}' }, { byAggregate: 'outbox.event.${aggregate}' } or a function";

@@ -19,7 +19,7 @@ class Broker {
   readonly #server: Server = createServer((socket) => {
     this.sockets.push(socket);
     socket.on('error', () => undefined);
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       for (let at = 0; at < chunk.length; at += 4 + chunk.readInt32BE(at)) {
         this.#requests += 1;
         const delay = this.delay(this.#requests);

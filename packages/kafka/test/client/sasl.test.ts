@@ -32,7 +32,7 @@ function responseTo(request: Buffer): Writer {
 async function loginWith(token: Secret, hangUpAt?: number): Promise<() => Promise<unknown>> {
   const server = createServer((socket) => {
     socket.on('error', () => undefined);
-    socket.on('data', (request) => {
+    socket.on('data', (request: Buffer) => {
       if (request.readInt16BE(4) === hangUpAt) socket.destroy();
       else socket.write(responseTo(request).prependLength().buffer);
     });

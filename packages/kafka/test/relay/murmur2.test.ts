@@ -1,5 +1,5 @@
 import { murmur2 as libraryMurmur2 } from '@platformatic/kafka';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { murmur2, partitionOf } from '../../src/relay/wire/murmur2.js';
 
@@ -27,8 +27,8 @@ test.each(JAVA)(
   },
 );
 
-test("the hash equals the library's for any key", () => {
-  fc.assert(
+test("the hash equals the library's for any key", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (key) => {
       expect(murmur2(key, key.length)).toBe(libraryMurmur2(Buffer.from(key)));
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { PartitionQueue } from '../../src/relay/producer/partition-queue.js';
 import { Submission } from '../../src/relay/producer/submission.js';
@@ -261,8 +261,8 @@ describe('with lost, late and repeated requests', () => {
   test.each([
     ['no record is lost, reordered or duplicated', false],
     ['no record is lost or reordered when callers abort', true],
-  ])('%s', (_, aborts) => {
-    fc.assert(
+  ])('%s', async (_, aborts) => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = queueOf({ events: 5, bytes: 1_000_000 });
         const log = new PartitionLog('LARGE');

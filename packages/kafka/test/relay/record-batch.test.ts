@@ -1,5 +1,5 @@
 import { createRecordsBatch, Reader, readRecordsBatch } from '@platformatic/kafka';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encodeBatch, type Compression } from '../../src/relay/wire/record-batch.js';
 import { encodeRecord, type Bytes, type RecordFields } from '../../src/relay/wire/record.js';
@@ -38,39 +38,42 @@ function pairsOf(headers: readonly Bytes[]): (Buffer | null)[][] {
 }
 
 describe('a batch', () => {
-  test.each<Compression>(['none', 'gzip', 'snappy', 'lz4'])('survives a round trip (%s)', (compression) => {
-    fc.assert(
-      fc.property(fc.array(parts, { minLength: 1, maxLength: 20 }), (records) => {
-        const batch = read(encodeBatch(records.map(encodeRecord), IDEMPOTENCE, compression));
-        expect(batch).toMatchObject({
-          producerId: IDEMPOTENCE.producerId,
-          producerEpoch: IDEMPOTENCE.epoch,
-          firstSequence: IDEMPOTENCE.sequence,
-          lastOffsetDelta: records.length - 1,
-          firstTimestamp: BigInt(records[0]?.timestamp ?? 0),
-          maxTimestamp: BigInt(Math.max(...records.map(({ timestamp }) => timestamp))),
-        });
-        expect(
-          batch.records.map(({ key, value, headers, timestampDelta, offsetDelta }) => ({
-            key,
-            value,
-            headers,
-            offsetDelta,
-            timestamp: Number(batch.firstTimestamp + timestampDelta),
-          })),
-        ).toEqual(
-          records.map(({ key, value, headers, timestamp }, offsetDelta) => ({
-            timestamp,
-            offsetDelta,
-            key: asBuffer(key),
-            value: asBuffer(value),
-            headers: pairsOf(headers),
-          })),
-        );
-      }),
-      { numRuns: 40 },
-    );
-  });
+  test.each<Compression>(['none', 'gzip', 'snappy', 'lz4'])(
+    'survives a round trip (%s)',
+    async (compression) => {
+      await fc.assert(
+        fc.property(fc.array(parts, { minLength: 1, maxLength: 20 }), (records) => {
+          const batch = read(encodeBatch(records.map(encodeRecord), IDEMPOTENCE, compression));
+          expect(batch).toMatchObject({
+            producerId: IDEMPOTENCE.producerId,
+            producerEpoch: IDEMPOTENCE.epoch,
+            firstSequence: IDEMPOTENCE.sequence,
+            lastOffsetDelta: records.length - 1,
+            firstTimestamp: BigInt(records[0]?.timestamp ?? 0),
+            maxTimestamp: BigInt(Math.max(...records.map(({ timestamp }) => timestamp))),
+          });
+          expect(
+            batch.records.map(({ key, value, headers, timestampDelta, offsetDelta }) => ({
+              key,
+              value,
+              headers,
+              offsetDelta,
+              timestamp: Number(batch.firstTimestamp + timestampDelta),
+            })),
+          ).toEqual(
+            records.map(({ key, value, headers, timestamp }, offsetDelta) => ({
+              timestamp,
+              offsetDelta,
+              key: asBuffer(key),
+              value: asBuffer(value),
+              headers: pairsOf(headers),
+            })),
+          );
+        }),
+        { numRuns: 40 },
+      );
+    },
+  );
 
   test('keeps texts of every width and length, also in records that share a buffer or outgrow it', () => {
     // Around the lengths at which a varint grows, a text is written natively, and a record gets its own buffer.
@@ -120,9 +123,9 @@ describe('a batch', () => {
 });
 
 /** Compared through the library's reader, because its writer is wrong above 2^31 (`packages/kafka/README.md`). */
-test('the library reads the varints that the relay writes', () => {
+test('the library reads the varints that the relay writes', async () => {
   const numbers = fc.oneof(fc.integer(), fc.integer({ min: -(2 ** 51), max: 2 ** 51 }));
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, (number) => {
       const into = Buffer.alloc(12);
       const end = writeVarint(into, 1, number);

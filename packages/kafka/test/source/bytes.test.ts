@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Bytes } from '../../src/source/wire/bytes.js';
 
@@ -13,8 +13,8 @@ function unsigned(value: number): number[] {
 const reading = (...bytes: readonly number[]): Bytes => new Bytes(Buffer.from(bytes));
 
 describe('the protocol reader', () => {
-  it('reads 64-bit integers in the safe range', () => {
-    fc.assert(
+  it('reads 64-bit integers in the safe range', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), (value) => {
         const buffer = Buffer.alloc(8);
         buffer.writeBigInt64BE(BigInt(value));
@@ -23,8 +23,8 @@ describe('the protocol reader', () => {
     );
   });
 
-  it('reads signed and unsigned varints', () => {
-    fc.assert(
+  it('reads signed and unsigned varints', async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 31), fc.integer({ min: 0, max: 2 ** 21 }), (low, high) => {
         const value = high * 2 ** 31 + low;
         expect(reading(...unsigned(value)).unsignedVarint()).toBe(value);

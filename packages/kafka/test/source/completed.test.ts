@@ -1,5 +1,5 @@
 import type { PositionRange } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readNote, writeNote, type CommitNote } from '../../src/source/offsets/completed.js';
 import { positionOf } from '../../src/source/position.js';
@@ -21,8 +21,8 @@ function rangesOf(
 }
 
 describe('the note of a commit', () => {
-  it('survives a round trip', () => {
-    fc.assert(
+  it('survives a round trip', async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           watermark: fc.integer({ min: -1, max: 2 ** 45 }),

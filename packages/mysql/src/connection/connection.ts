@@ -145,7 +145,7 @@ export async function queryBytes(
   return rows.splice(0) as (Buffer | null)[][];
 }
 
-/** mysql2 escapes with backslashes, which is wrong in these sessions because they set NO_BACKSLASH_ESCAPES. */
+/** These sessions set NO_BACKSLASH_ESCAPES. mysql2 escapes with backslashes until the server has reported that mode. */
 function withValues(sql: string, values: readonly (string | number)[]): string {
   if (values.length === 0) return sql;
   return fillMarks(sql, (index) => {

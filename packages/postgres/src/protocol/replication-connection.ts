@@ -239,8 +239,7 @@ function undecodable(cause: unknown): Error {
  * (https://www.postgresql.org/docs/current/protocol-replication.html): 'r', three LSNs, a time and a flag.
  *
  * `flushed` is reported exactly. When two transactions commit back to back, the second's commit record starts exactly
- * at the end of the first's. One byte more, as pg-logical-replication reports, makes the server skip the second
- * permanently.
+ * at the end of the first's. One byte more makes the server skip the second permanently.
  *
  * @param requestReply asks the server for a keepalive, which shows that the connection is alive
  */

@@ -1,5 +1,5 @@
 import type { PipelineOffsets } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { Candidates } from '../../src/prune/candidates.js';
 import { PruneTracker } from '../../src/prune/tracker.js';
@@ -113,7 +113,7 @@ function busyOutbox(chance: () => number): FakeOutbox {
 describe('a round', () => {
   it('deletes no row that a pipeline has not settled, under any interleaving', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer(), async (seed) => {
+      fc.property(fc.integer(), async (seed) => {
         const outbox = busyOutbox(chanceOf(seed));
         for (let n = 0; n < 6; n += 1) await roundOf(outbox, { timeout: -1 }).round.run();
         expect(outbox.violations).toEqual([]);

@@ -1,3 +1,4 @@
+import { ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { eitherSchema, fieldSchema, type Field, type OutboxField, type Selector } from './outbox-field.js';
 import { tableNameSchema } from './table-name.js';
@@ -116,7 +117,7 @@ export function outboxSchema(limits: OutboxLimits): z.ZodType<OutboxTable> {
   );
   const keyRule = `must be a column, a list of up to ${String(limits.keyColumns)} columns, or a function of the row; a column may also be { column, path }`;
   const keyList = z.array(field).min(1, 'must have at least one column').max(limits.keyColumns, keyRule);
-  const keyFunction = z.custom<KeyFunction>((value) => typeof value === 'function', keyRule);
+  const keyFunction = ofType<KeyFunction>((value) => typeof value === 'function', keyRule);
   const columns = z.strictObject({
     // `withPreset` has removed it. It is listed so that a misspelling can suggest it.
     preset: z.never().optional(),

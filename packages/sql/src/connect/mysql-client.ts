@@ -28,6 +28,13 @@ export interface MysqlClientSettings {
   readonly prepare?: (client: MysqlClient) => Promise<void>;
 }
 
+const DRIVER_DEFAULTS = {
+  // mysql2 allocates half a megabyte for its default cache of prepared statements, and none is prepared.
+  maxPreparedStatements: 16,
+  // Without TLS, MySQL needs the password encrypted with its public key until it has cached the login, as after each restart.
+  allowPublicKeyRetrieval: true,
+} satisfies ConnectionOptions;
+
 /** Milliseconds allowed for killing an abandoned statement. */
 const KILL_TIMEOUT = 2_000;
 /** The characters by which a statement is recognized in the process list. */
@@ -77,8 +84,7 @@ export class MysqlClient {
     const { default: driver } = await import('mysql2');
     return endpoint.connect(async (current) => {
       signal?.throwIfAborted();
-      // mysql2 allocates half a megabyte for its default cache of prepared statements, and none is prepared.
-      const options = { maxPreparedStatements: 16, ...current, ...settings.options, charset: 'utf8mb4' };
+      const options = { ...DRIVER_DEFAULTS, ...current, ...settings.options, charset: 'utf8mb4' };
       const client = new MysqlClient(driver.createConnection(options), options, queryTimeout);
       endpoint.negotiate(client.#connection);
       const abort = (): void => {
@@ -140,7 +146,7 @@ export class MysqlClient {
     return this.#sent.size === 0 && this.#listeners.size === 0 && !this.#hasState && !this.#isInTransaction;
   }
 
-  /** Puts values in place of the `?` marks. It escapes with backslashes, so it is unsafe with NO_BACKSLASH_ESCAPES. */
+  /** Puts values in place of the `?` marks. It escapes for the SQL mode that the server has last reported. */
   format(sql: string, values: readonly (string | number | Buffer | null)[]): string {
     return this.#connection.format(sql, [...values]);
   }

@@ -30,7 +30,7 @@ const TLS_DEMANDS = [
   /SSL (connection is )?required/, // PgBouncer, Azure
   /connection is insecure/, // Neon
   /requires TLS connections/, // RDS Proxy
-  /needs the server's RSA public key/, // A mysql2 that is newer than ours, if the server has not cached the login
+  /needs the server's RSA public key/, // mysql2 without allowPublicKeyRetrieval, if the server has not cached the login
 ];
 
 /** Whether OpenSSL has given up, as when the two sides share no version or cipher. A connection that was lost meanwhile does not count. */

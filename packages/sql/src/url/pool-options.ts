@@ -37,7 +37,7 @@ export function postgresPoolOptions(url: string): ClientConfig {
 export function mysqlPoolOptions(url: string): ConnectionOptions {
   return fromUrl(url, 'mysql', () => {
     const { options } = mysqlSettings(url);
-    // The application's mysql2 may be newer than ours, and then needs this for a login without TLS.
+    // mysql2 needs this for a login without TLS that the server has not cached.
     const isAllowed = new SecurityParameters(url).take('allowPublicKeyRetrieval') !== undefined;
     return isAllowed ? { ...options, allowPublicKeyRetrieval: true } : options;
   });

@@ -1,4 +1,5 @@
 import type { Duration } from '@strandline/core';
+import type { ConnectionOptions as TlsOptions } from 'node:tls';
 import type { ClusterNode, ClusterOptions, RedisOptions } from 'ioredis';
 
 /**
@@ -46,7 +47,10 @@ export const reservedClusterOptions = [
 ] as const;
 
 /** ioredis options for a server (`host`, `port`, `path`, `tls`, …) or for sentinels (`sentinels`, `name`, …). */
-export type RedisConnection = Omit<RedisOptions, (typeof reservedConnectionOptions)[number]>;
+export type RedisConnection = Omit<RedisOptions, (typeof reservedConnectionOptions)[number] | 'tls'> & {
+  /** Without the names of ioredis's deprecated TLS profiles. */
+  tls?: TlsOptions | undefined;
+};
 
 /** A Redis Cluster: its seed nodes and ioredis cluster options. */
 export interface RedisCluster {

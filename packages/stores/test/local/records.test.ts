@@ -1,5 +1,5 @@
 import type { Offset } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { directoryName } from '../../src/local/pipeline-name.js';
 import { decode, decodeReplaced, encode, encodeReplaced, encodeVacant } from '../../src/local/record.js';
@@ -27,8 +27,8 @@ const offset: fc.Arbitrary<Offset> = fc.record({
 });
 
 describe('file records survive a round trip', () => {
-  it('an offset', () => {
-    fc.assert(
+  it('an offset', async () => {
+    await fc.assert(
       fc.property(text, offset, (pipeline, saved) => {
         const written = encode(pipeline, saved);
         expect(decode(written, pipeline, 'file')).toEqual({ offset: saved, vacant: false });
@@ -37,8 +37,8 @@ describe('file records survive a round trip', () => {
     );
   });
 
-  it('a vacant offset and a reset', () => {
-    fc.assert(
+  it('a vacant offset and a reset', async () => {
+    await fc.assert(
       fc.property(text, offset, (pipeline, { epoch, savedAt, ...by }) => {
         const put = encodeVacant(pipeline, epoch, by, savedAt);
         const expected = { ...by, epoch, revision: 0, savedAt };
@@ -49,8 +49,8 @@ describe('file records survive a round trip', () => {
     );
   });
 
-  it('a replaced offset', () => {
-    fc.assert(
+  it('a replaced offset', async () => {
+    await fc.assert(
       fc.property(text, fc.option(offset), text, (pipeline, saved, replacedAt) => {
         const written = encodeReplaced(pipeline, saved, replacedAt);
         const expected = saved && {
@@ -76,8 +76,8 @@ describe('an offset file is corrupt', () => {
     }
   }
 
-  it('if it is truncated anywhere', () => {
-    fc.assert(
+  it('if it is truncated anywhere', async () => {
+    await fc.assert(
       fc.property(text, offset, fc.nat(), (pipeline, saved, at) => {
         const written = encode(pipeline, saved);
         expect(outcome(written.slice(0, at % (written.length - 1)), pipeline)).toBe('corrupt');
@@ -85,17 +85,17 @@ describe('an offset file is corrupt', () => {
     );
   });
 
-  it('if it holds arbitrary JSON or text', () => {
-    fc.assert(
+  it('if it holds arbitrary JSON or text', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.json(), fc.string()), (written) => {
         expect(outcome(written, 'shop')).toBe('corrupt');
       }),
     );
   });
 
-  it('if it belongs to another pipeline, whose directory name differs', () => {
+  it('if it belongs to another pipeline, whose directory name differs', async () => {
     const name = fc.string({ unit: 'binary', minLength: 1, maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(name, name, offset, (a, b, saved) => {
         if (a !== b) expect(outcome(encode(a, saved), b)).toBe('corrupt');
         expect(directoryName(a) === directoryName(b)).toBe(a === b);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { keyOf } from '../../src/redis/key.js';
 
@@ -11,16 +11,16 @@ it('a key shows an ordinary name unchanged', () => {
   expect(keyOf('strandline', 'shop', 'offset')).toBe('strandline:{shop}:offset');
 });
 
-it('different pipelines have different keys', () => {
-  fc.assert(
+it('different pipelines have different keys', async () => {
+  await fc.assert(
     fc.property(name, name, (a, b) => {
       expect(keyOf('p', a, 'offset') === keyOf('p', b, 'offset')).toBe(a === b);
     }),
   );
 });
 
-it('the hash tag is the whole name of the pipeline', () => {
-  fc.assert(
+it('the hash tag is the whole name of the pipeline', async () => {
+  await fc.assert(
     fc.property(name, (pipeline) => {
       const key = keyOf('p', pipeline, 'offset');
       const tag = key.slice(key.indexOf('{') + 1, key.indexOf('}'));

@@ -1,5 +1,5 @@
 import type { Bookmark, Offset } from '@strandline/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodeBookmark, encodeBookmark } from '../../src/redis/redis-bookmarks.js';
 import {
@@ -61,16 +61,16 @@ function readOrCorrupt(read: () => unknown): void {
 }
 
 describe('Redis records survive a round trip', () => {
-  it('an offset', () => {
-    fc.assert(
+  it('an offset', async () => {
+    await fc.assert(
       fc.property(offset, (saved) => {
         expect(decode(hashOf(saved), 'key', 'redis')).toEqual(saved);
       }),
     );
   });
 
-  it('a replaced offset', () => {
-    fc.assert(
+  it('a replaced offset', async () => {
+    await fc.assert(
       fc.property(fc.option(offset), text, (saved, replacedAt) => {
         const texts = { format: '1', replaced: encodeReplaced(saved, replacedAt) };
         const expected = saved && {
@@ -83,7 +83,7 @@ describe('Redis records survive a round trip', () => {
     );
   });
 
-  it('a bookmark', () => {
+  it('a bookmark', async () => {
     const bookmark: fc.Arbitrary<Bookmark> = fc.record({
       name: text,
       position: text,
@@ -91,7 +91,7 @@ describe('Redis records survive a round trip', () => {
       committedAt: fc.option(text),
       createdAt: text,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(bookmark, (made) => {
         expect(decodeBookmark(made.name, encodeBookmark(made), 'key', 'redis')).toEqual(made);
       }),
@@ -115,8 +115,8 @@ describe('a damaged record', () => {
     fc.json(),
   );
 
-  it('is either decoded or reported as OFFSETS_CORRUPT', () => {
-    fc.assert(
+  it('is either decoded or reported as OFFSETS_CORRUPT', async () => {
+    await fc.assert(
       fc.property(offset, fieldOf, value, (saved, name, bad) => {
         readOrCorrupt(() => decode({ ...hashOf(saved), [name]: bad }, 'key', 'redis'));
         readOrCorrupt(() => decodeReplaced({ format: '1', replaced: bad }, 'key', 'redis'));
@@ -128,11 +128,11 @@ describe('a damaged record', () => {
 
   it.each(['identity', 'completed', 'epoch', 'revision', 'format'] as const)(
     'with an invalid %s is never decoded',
-    (name) => {
+    async (name) => {
       const others = fc
         .oneof(fc.string({ minLength: 1 }), fc.json())
         .filter((bad) => !/^\s*(\d+|\[.*\]|\{.*\})\s*$/s.test(bad));
-      fc.assert(
+      await fc.assert(
         fc.property(offset, others, (saved, bad) => {
           expect(() => decode({ ...hashOf(saved), [name]: bad }, 'key', 'redis')).toThrow(CORRUPT);
         }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { fromStored, hashOf, toStored } from '../../src/sql/database/text.js';
 
@@ -12,8 +12,8 @@ const anyText = fc
   )
   .map((parts) => parts.join(''));
 
-it('any text is escaped to one that every database accepts, and is restored', () => {
-  fc.assert(
+it('any text is escaped to one that every database accepts, and is restored', async () => {
+  await fc.assert(
     fc.property(anyText, (text) => {
       const stored = toStored(text);
       expect(Buffer.from(stored).toString()).toBe(stored); // valid UTF-8
@@ -23,8 +23,8 @@ it('any text is escaped to one that every database accepts, and is restored', ()
   );
 });
 
-it('different texts have different stored forms and hashes', () => {
-  fc.assert(
+it('different texts have different stored forms and hashes', async () => {
+  await fc.assert(
     fc.property(anyText, anyText, (a, b) => {
       expect(toStored(a) === toStored(b)).toBe(a === b);
       expect(hashOf(a).equals(hashOf(b))).toBe(a === b);

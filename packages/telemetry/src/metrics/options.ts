@@ -1,6 +1,6 @@
 import type { Pipeline } from '@strandline/pipeline';
 import type { Meter } from '@opentelemetry/api';
-import type { Registry } from 'prom-client';
+import type { Registry } from '@prometheus-io/client';
 import { parseConfig } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { MetricsError } from './errors.js';

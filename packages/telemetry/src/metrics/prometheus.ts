@@ -1,5 +1,5 @@
 import type { Pipeline } from '@strandline/pipeline';
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Histogram, Registry } from '@prometheus-io/client';
 import {
   COMMIT_DURATION,
   COMMIT_TO_HANDLER,
@@ -13,7 +13,7 @@ import { INSTRUMENTS } from './instruments.js';
 import { Snapshots } from './snapshots.js';
 import { parsePrometheusOptions } from './options.js';
 
-/** What the registries of prom-client and of its successor have in common. The successor needs Node 22, so it is no dependency. */
+/** What the registries of `@prometheus-io/client` and of its predecessor, `prom-client`, have in common. */
 interface AnyRegistry {
   registerMetric(metric: never): void;
   metrics(): Promise<string>;
@@ -24,7 +24,7 @@ type WithRegistry<T, R> = Omit<T, 'registry'> & { readonly registry: R };
 export interface PrometheusMetricsOptions {
   /** The pipelines to measure. Each name becomes the label `pipeline`. */
   readonly pipelines: readonly Pipeline[];
-  /** The registry to add the metrics to, of `prom-client` or `@prometheus-io/client`. Default: a new one of `prom-client`. */
+  /** The registry to add the metrics to, of `@prometheus-io/client` or `prom-client`. Default: a new one of `@prometheus-io/client`. */
   readonly registry?: Registry;
 }
 
@@ -37,7 +37,7 @@ export interface PrometheusMetrics {
 }
 
 /**
- * Exposes pipeline metrics through prom-client. Most values are read at scrape time. Call it before starting the
+ * Exposes pipeline metrics to Prometheus. Most values are read at scrape time. Call it before starting the
  * pipelines, so that the histograms record every duration. Throws `METRICS_CONFIG` for invalid options.
  */
 export function prometheusMetrics<R extends AnyRegistry = Registry>(
@@ -113,7 +113,7 @@ function recordInto(pipelines: readonly Pipeline[], registry: Registry): () => v
   });
 }
 
-function histogram({ name, help, labels, buckets }: HistogramSpec, registry: Registry): Histogram {
+function histogram({ name, help, labels, buckets }: HistogramSpec, registry: Registry): Histogram<string> {
   return new Histogram({
     name,
     help,

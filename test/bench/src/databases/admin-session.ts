@@ -50,7 +50,7 @@ async function postgresAdmin(url: string): Promise<AdminSession> {
 }
 
 async function mysqlAdmin(url: string): Promise<AdminSession> {
-  const client = await mysql.createConnection({ uri: url });
+  const client = await mysql.createConnection({ uri: url, allowPublicKeyRetrieval: true });
   const query = async (sql: string): Promise<Row[]> => (await client.query<mysql.RowDataPacket[]>(sql))[0];
   const text = async (sql: string): Promise<string> => String(firstValue(await query(sql)));
   const sessions = async (where: string): Promise<number> =>

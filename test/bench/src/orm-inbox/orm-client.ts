@@ -71,7 +71,7 @@ async function drizzle(url: string, isPostgres: boolean, ledger: Ledger): Promis
   const core = await load(isPostgres ? 'drizzle-orm/pg-core' : 'drizzle-orm/mysql-core');
   const pool = isPostgres
     ? new pg.Pool({ connectionString: url, max: POOL })
-    : mysql.createPool({ uri: url, connectionLimit: POOL });
+    : mysql.createPool({ uri: url, allowPublicKeyRetrieval: true, connectionLimit: POOL });
   const client = (await load(isPostgres ? 'drizzle-orm/node-postgres' : 'drizzle-orm/mysql2')).drizzle(pool);
   // An effect gets a proxy of the transaction, so its session identifies it.
   onCommit(client, 'transaction', (tx) => {

@@ -61,7 +61,7 @@ function postgresEffects(url: string): EffectsDatabase {
 }
 
 function mysqlEffects(url: string): EffectsDatabase {
-  const pool = mysql.createPool({ uri: url, connectionLimit: CONNECTIONS });
+  const pool = mysql.createPool({ uri: url, allowPublicKeyRetrieval: true, connectionLimit: CONNECTIONS });
   const upsert = 'insert into totals values (?, 1) on duplicate key update n = n + 1';
   const upsertAll = (keys: readonly (number | string)[]): string =>
     `insert into totals values (${keys.join(',1),(')},1) on duplicate key update n = n + 1`;

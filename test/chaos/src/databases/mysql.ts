@@ -37,7 +37,11 @@ export class MysqlChaos implements ChaosDatabase {
   }
 
   async open(): Promise<LoadSession> {
-    const connection = await mysql.createConnection({ uri: this.outbox.url, connectTimeout: 5_000 });
+    const connection = await mysql.createConnection({
+      uri: this.outbox.url,
+      allowPublicKeyRetrieval: true,
+      connectTimeout: 5_000,
+    });
     connection.on('error', () => undefined); // the next query says so too
     await connection.query('SET SESSION lock_wait_timeout = 3');
     return {

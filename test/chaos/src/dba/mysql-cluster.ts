@@ -41,7 +41,7 @@ export class MysqlCluster implements Cluster {
     this.disk = disk;
     this.primary = this.#first = primary;
     this.#options = options;
-    this.#pool = mysql.createPool(this.url);
+    this.#pool = mysql.createPool({ uri: this.url, allowPublicKeyRetrieval: true });
   }
 
   get url(): string {
@@ -73,7 +73,7 @@ export class MysqlCluster implements Cluster {
     await this.replica.promote();
     const former = this.#pool;
     this.primary = this.replica;
-    this.#pool = mysql.createPool(this.url);
+    this.#pool = mysql.createPool({ uri: this.url, allowPublicKeyRetrieval: true });
     // Ending a connection to a dead server fails.
     await former.end().catch(() => undefined);
   }

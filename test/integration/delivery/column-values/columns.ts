@@ -1,5 +1,5 @@
 import { testSeed } from '@strandline/test-kit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** A column, and what is stored in it. */
 export interface Column<Value> {
@@ -22,27 +22,29 @@ const NULL_EVERY = 8;
 export const ROWS = Number(process.env['COLUMN_ROWS'] ?? 150);
 
 /** The values of each column from the first row to the last: its edges, then what was drawn. All NULL in the last row. */
-export function drawn<Value>(
+export async function drawn<Value>(
   columns: readonly Column<Value>[],
   atLeast = ROWS,
-): readonly (readonly (Value | null)[])[] {
+): Promise<readonly (readonly (Value | null)[])[]> {
   const rows = Math.max(atLeast, ...columns.map(({ edges }) => edges.length + 1));
-  return columns.map(({ edges, any }, index) => {
-    const more = fc.sample(fc.option(any, { freq: NULL_EVERY }), {
-      numRuns: rows - edges.length,
-      // Else two columns of one type would have the same values, row by row.
-      seed: testSeed + index,
-    });
-    return [...edges, ...more.slice(0, -1), null];
-  });
+  return Promise.all(
+    columns.map(async ({ edges, any }, index) => {
+      const more = await fc.sample(fc.option(any, { freq: NULL_EVERY }), {
+        numRuns: rows - edges.length,
+        // Else two columns of one type would have the same values, row by row.
+        seed: testSeed + index,
+      });
+      return [...edges, ...more.slice(0, -1), null];
+    }),
+  );
 }
 
 /** The texts of each row's columns, by the row's id. */
 export type Selected = ReadonlyMap<string, readonly (string | null)[]>;
 
 /** The edges of a column and a few drawn values, without NULL. */
-export function someValues<Value>(column: Column<Value>): Value[] {
-  const [values = []] = drawn([column], column.edges.length + Math.ceil(ROWS / 30));
+export async function someValues<Value>(column: Column<Value>): Promise<Value[]> {
+  const [values = []] = await drawn([column], column.edges.length + Math.ceil(ROWS / 30));
   return [...new Set(values)].filter((value) => value !== null);
 }
 

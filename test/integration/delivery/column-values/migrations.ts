@@ -1,5 +1,5 @@
 import { testSeed, type DatabaseKind } from '@strandline/test-kit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TenantStage } from '../../shared/tenant-stage.js';
 
 /** Types between which a server can convert these values. */
@@ -76,12 +76,17 @@ export class MigratedTable {
   readonly #types: Record<Mapped, string>;
   #rows = 0;
 
-  constructor(stage: TenantStage, family: Family, index: number) {
+  static async draw(stage: TenantStage, family: Family, index: number): Promise<MigratedTable> {
+    const choices = await fc.sample(fc.noBias(fc.nat()), { seed: testSeed + index, numRuns: 1_000 });
+    return new MigratedTable(stage, family, index, choices);
+  }
+
+  private constructor(stage: TenantStage, family: Family, index: number, choices: number[]) {
     const [type = ''] = family.types;
     this.#stage = stage;
     this.#family = family;
     this.#name = index === 0 ? 'outbox' : `t${String(index)}`;
-    this.#choices = fc.sample(fc.noBias(fc.nat()), { seed: testSeed + index, numRuns: 1_000 });
+    this.#choices = choices;
     this.#types = { id: type, k: type, payload: this.#oneOf(PAYLOADS[stage.kind]) };
   }
 

@@ -37,7 +37,7 @@ export async function insertDrawn(
   atLeast = ROWS,
   first = 1,
 ): Promise<number> {
-  const values = drawn(columns, atLeast);
+  const values = await drawn(columns, atLeast);
   const rows = Array.from({ length: values[0]?.length ?? 0 }, (_, row) => {
     const cells = values.map((column) => column[row] ?? 'null');
     return `(${[String(first + row), ...cells].join(', ')})`;

@@ -1,5 +1,5 @@
 import type { MysqlServerKind } from '@strandline/test-kit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   anyDate,
   anyDouble,

@@ -16,9 +16,10 @@ export function declared(columns: readonly PostgresColumn[]): string {
 export async function insertDrawn(
   sql: pg.ClientBase,
   columns: readonly PostgresColumn[],
-  values = drawn(columns),
+  chosen?: readonly (readonly (string | null)[])[],
   table = 'outbox',
 ): Promise<number> {
+  const values = chosen ?? (await drawn(columns));
   const casts = columns.map(({ type }, index) => `v.c${String(index)}::${type}`);
   const given = columns.map((_, index) => `$${String(index + 1)}::text[]`);
   await sql.query(

@@ -23,10 +23,10 @@ let stages = 0;
 
 /** A `setInterval` that lets a stage time out its calls on demand. A real timeout would be slow, or would depend on the load. */
 export function capturingSweepers(original: typeof setInterval): typeof setInterval {
-  return (callback: () => void, delay = 0) => {
+  return ((callback: () => void, delay = 0) => {
     if (delay >= NEVER) sweepers.set(delay, callback);
     return original(callback, delay);
-  };
+  }) as typeof setInterval;
 }
 
 /** A real pipeline on a log, offsets and dead letters in memory. */

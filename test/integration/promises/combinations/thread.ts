@@ -27,7 +27,7 @@ function handle(input: Input, ctx: HandlerContext): unknown {
       (pools[database] ??=
         database === 'postgres'
           ? new pg.Pool({ connectionString: urls.postgres, max: 2 })
-          : mysql.createPool({ uri: urls.mysql, connectionLimit: 2 }));
+          : mysql.createPool({ uri: urls.mysql, allowPublicKeyRetrieval: true, connectionLimit: 2 }));
     current = { run, handle: handlerOf(kind, wrapper, { ...rest, journal: new Journal(run), pool }) };
   }
   return current.handle(input, ctx);

@@ -133,7 +133,7 @@ function effectCode(serverUrl: string): string {
   const url = JSON.stringify(shopUrl(serverUrl));
   const [driver, pool] = isPostgres(serverUrl)
     ? ['pg', `new driver.Pool({ connectionString: ${url}, allowExitOnIdle: true })`]
-    : ['mysql2/promise', `driver.createPool(${url})`];
+    : ['mysql2/promise', `driver.createPool({ uri: ${url}, allowPublicKeyRetrieval: true })`];
   return `import { existsSync } from 'node:fs';
 import driver from '${driver}';
 import { inbox, PermanentError } from 'strandline';

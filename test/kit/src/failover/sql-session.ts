@@ -19,7 +19,7 @@ export async function openSession(url: string): Promise<SqlSession> {
       [Symbol.asyncDispose]: () => client.end(),
     };
   }
-  const connection = await mysql.createConnection(url);
+  const connection = await mysql.createConnection({ uri: url, allowPublicKeyRetrieval: true });
   connection.on('error', () => undefined);
   return {
     query: async (statement) => (await connection.query<mysql.RowDataPacket[]>(statement))[0],

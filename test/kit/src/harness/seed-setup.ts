@@ -1,5 +1,5 @@
 /** Setup file of every vitest project: fixes the seed of fast-check and of `testRandom`. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach } from 'vitest';
 import { resetTestRandom, testSeed } from '../seed.js';
 

@@ -1,5 +1,5 @@
 import { startMysql, type MysqlServer } from '@strandline/servers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 const unavailable = () => startMysql({ version: '5.7', origin: 'local' });
@@ -19,6 +19,6 @@ describe('needs the server in a hook', () => {
   });
 });
 
-test('has a false property', () => {
-  fc.assert(fc.property(fc.nat(), (n) => n < 0));
+test('has a false property', async () => {
+  await fc.assert(fc.property(fc.nat(), (n) => n < 0));
 });

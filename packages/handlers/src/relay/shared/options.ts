@@ -1,6 +1,6 @@
 import { unescape } from 'node:querystring';
 import type { Duration, OutboxEvent } from '@strandline/core';
-import { duration, parseConfig } from '@strandline/core/schemas';
+import { duration, ofType, parseConfig } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { BrokerError } from './errors.js';
 import type { RelayName } from './peers.js';
@@ -42,7 +42,7 @@ const OWN_HEADERS =
   /^(id|key|eventType|idempotencyKey|headers|replay|payloadEncoding|table|position|trace(parent|state))$/;
 
 export function functionOption<T>(): z.ZodType<T, T> {
-  return z.custom<T>((value) => typeof value === 'function', 'must be a function');
+  return ofType<T>((value) => typeof value === 'function', 'must be a function');
 }
 
 /** A client, which is recognized by its methods. */

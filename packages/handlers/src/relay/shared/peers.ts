@@ -4,13 +4,13 @@ import { installedVersion, resolved } from '../../installed.js';
 import { BrokerError, reasonOf } from './errors.js';
 import { warn } from './findings.js';
 
-/** The arguments of `npm install` for each relay: the tested versions. The NATS clients 3.5 and the Pub/Sub client 6 need Node 22. */
+/** The arguments of `npm install` for each relay: the tested versions. */
 export const CLIENT_PACKAGES = {
   relaySqs: '@aws-sdk/client-sqs@3',
   relaySns: '@aws-sdk/client-sns@3',
   relayRabbitmq: 'amqplib@2',
-  relayNats: '@nats-io/transport-node@3.4 @nats-io/jetstream@3.4',
-  relayPubsub: '@google-cloud/pubsub@5',
+  relayNats: '@nats-io/transport-node@3 @nats-io/jetstream@3',
+  relayPubsub: '@google-cloud/pubsub@6',
 } as const;
 
 export type RelayName = keyof typeof CLIENT_PACKAGES;

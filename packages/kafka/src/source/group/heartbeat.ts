@@ -5,7 +5,7 @@ import type { Cluster } from '../../client/cluster.js';
  * Version 1 has the client choose its member id, so a join whose answer was lost is repeated as the same member.
  * https://cwiki.apache.org/confluence/display/KAFKA/KIP-848 (the protocol), KIP-1082 (the id)
  */
-export const HEARTBEAT = [consumerGroupHeartbeatV1.api] as const;
+export const HEARTBEAT: readonly [typeof consumerGroupHeartbeatV1.api] = [consumerGroupHeartbeatV1.api];
 
 /** The epochs that announce a departure: permanent, or temporary for a static member. */
 export const LEAVING = -1;

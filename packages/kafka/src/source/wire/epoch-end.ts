@@ -1,4 +1,5 @@
 import { createAPI, offsetForLeaderEpochV4, type Reader } from '@platformatic/kafka';
+import type { Api } from '../../client/api.js';
 import { Bytes } from './bytes.js';
 
 export interface EpochEnd {
@@ -9,10 +10,7 @@ export interface EpochEnd {
 
 type Response = readonly (EpochEnd & { readonly errorCode: number })[];
 
-/**
- * https://kafka.apache.org/protocol#The_Messages_OffsetForLeaderEpoch. Brokers write the error code before the
- * partition, and the library reads them in the opposite order.
- */
+/** https://kafka.apache.org/protocol#The_Messages_OffsetForLeaderEpoch */
 function parse(_id: number, _key: number, _version: number, reader: Reader): Response {
   const bytes = new Bytes(reader.buffer.slice(reader.position));
   bytes.int32();
@@ -31,8 +29,8 @@ function parse(_id: number, _key: number, _version: number, reader: Reader): Res
   return topics.flat();
 }
 
-const { createRequest } = offsetForLeaderEpochV4;
+type Arguments = Parameters<typeof offsetForLeaderEpochV4.createRequest>;
 
-export const EPOCH_END = [
-  createAPI<Parameters<typeof createRequest>, Response>(23, 4, createRequest, parse),
-] as const;
+export const EPOCH_END: readonly Api<Arguments, Response>[] = [
+  createAPI<Arguments, Response>(23, 4, offsetForLeaderEpochV4.createRequest, parse),
+];

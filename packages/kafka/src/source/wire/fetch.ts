@@ -1,4 +1,5 @@
 import { createAPI, fetchV13, fetchV15, type Reader } from '@platformatic/kafka';
+import type { Api } from '../../client/api.js';
 import { Bytes } from './bytes.js';
 
 export interface FetchedPartition {
@@ -27,10 +28,10 @@ const parse = (_id: number, _key: number, _version: number, reader: Reader): Fet
 
 type FetchArguments = Parameters<typeof fetchV13.createRequest>;
 
-export const FETCH = [
+export const FETCH: readonly Api<FetchArguments, FetchResponse>[] = [
   createAPI<FetchArguments, FetchResponse>(1, 13, fetchV13.createRequest, parse),
   createAPI<FetchArguments, FetchResponse>(1, 15, fetchV15.createRequest, parse),
-] as const;
+];
 
 /** https://kafka.apache.org/protocol#The_Messages_Fetch, versions 13 to 17. Each request names only one topic. */
 export function readFetchResponse(buffer: Buffer): FetchResponse {

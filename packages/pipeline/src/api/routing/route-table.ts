@@ -12,6 +12,7 @@ import {
 import { checked, markAsUsers, succeeded, notePayloadSource, unwrapped } from '@strandline/core/mistakes';
 import { TypeList, validated } from '@strandline/delivery';
 import { describeIssues } from '@strandline/outbox';
+import { ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { invalidPayload, unknownType } from './errors.js';
 
@@ -23,7 +24,7 @@ interface Route {
   readonly handle: Target | 'ignore';
 }
 
-const target = z.custom<Target>((value) => typeof value === 'function', 'must be a function');
+const target = ofType<Target>((value) => typeof value === 'function', 'must be a function');
 
 const standardSchema = z.custom<StandardSchemaV1>(
   (value) => typeof (value as Partial<StandardSchemaV1> | null)?.['~standard']?.validate === 'function',

@@ -9,6 +9,7 @@ import {
   type Handler,
   type PipelineConfig,
 } from '@strandline/delivery';
+import { ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { listsOf } from '../../history/notes.js';
 import { planSchema, type ReplayPlan } from './plan.js';
@@ -173,7 +174,7 @@ const schema = z.strictObject({
   keysChangedSince: targetSchema.transform(withInstant<never>).optional(),
   handler: z
     .union(
-      [z.string(), z.custom<Handler>((value) => typeof value === 'function')],
+      [z.string(), ofType<Handler>((value) => typeof value === 'function')],
       'must be a name or a function',
     )
     .optional(),

@@ -18,7 +18,7 @@ export class MysqlBacklog implements Backlog {
 
   static async create(server: MysqlServer, options: BacklogOptions): Promise<MysqlBacklog> {
     const url = await server.createDatabase(options.name);
-    const sql = await mysql.createConnection({ uri: url });
+    const sql = await mysql.createConnection({ uri: url, allowPublicKeyRetrieval: true });
     const backlog = new MysqlBacklog(server, options, url, sql);
     try {
       await backlog.#fill();

@@ -3,7 +3,11 @@ import type { WriterConnection } from '../driver.js';
 import { KEY, payloadSql } from './outbox.js';
 
 export async function connectWriter(url: string): Promise<WriterConnection> {
-  const connection = await mysql.createConnection({ uri: url, multipleStatements: true });
+  const connection = await mysql.createConnection({
+    uri: url,
+    allowPublicKeyRetrieval: true,
+    multipleStatements: true,
+  });
   return {
     insert: async (key, ordinal) => {
       await connection.query(
