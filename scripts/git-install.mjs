@@ -8,7 +8,7 @@ const isOwnInstall =
   realpathSync(process.env.npm_config_local_prefix ?? root) === realpathSync(root);
 
 if (!isOwnInstall) {
-  requireNode(20, 19);
+  requireNode();
   await build(['strandline', '@strandline/release']);
   const { prepareRoot } = await import('../infra/release/dist/index.js');
   await prepareRoot(root);

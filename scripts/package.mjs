@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { build, install, requireNode, root, say } from './prepare.mjs';
 
-requireNode(20, 19);
+requireNode();
 await install();
 await build(['strandline', '@strandline/outbox', '@strandline/release']);
 const { packTarballs, updateRootManifest } = await import('../infra/release/dist/index.js');

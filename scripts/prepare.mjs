@@ -18,12 +18,11 @@ const lockFile = path.join(root, 'package-lock.json');
 /** npm writes it at the end of each install, so it tells when, and whether, one was completed. */
 const installed = path.join(root, 'node_modules', '.package-lock.json');
 
-export function requireNode(major, minor) {
-  const [ownMajor, ownMinor] = process.versions.node.split('.').map(Number);
-  if (ownMajor > major || (ownMajor === major && ownMinor >= minor)) return;
-  process.stderr.write(
-    `Strandline needs Node ${major}.${minor} or newer; this is ${process.versions.node}.\n`,
-  );
+const OLDEST_NODE = 26;
+
+export function requireNode() {
+  if (Number.parseInt(process.versions.node, 10) >= OLDEST_NODE) return;
+  process.stderr.write(`Strandline needs Node ${OLDEST_NODE} or newer; this is ${process.versions.node}.\n`);
   process.exit(1);
 }
 

@@ -9,7 +9,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { build, install, requireNode, root, say } from './prepare.mjs';
 
-requireNode(20, 19);
+requireNode();
 await install();
 await build(['@strandline/demo', '@strandline/test-kit']);
 const { openShop } = await import('./screenshots/shop.mjs');

@@ -4,7 +4,7 @@
  */
 import { build, install, requireNode } from './prepare.mjs';
 
-requireNode(20, 19);
+requireNode();
 await install();
 await build(['@strandline/demo']);
 await import(new URL('../examples/demo/dist/main.js', import.meta.url).href);

@@ -14,7 +14,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, install, requireNode, root, say, turbo, turboEnvironment } from './prepare.mjs';
 
-requireNode(20, 19);
+requireNode();
 await install();
 await build();
 

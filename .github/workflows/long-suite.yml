@@ -24,16 +24,16 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The last is the oldest supported Node, with the default servers.
+        # An empty value means the default server.
         include:
-          - { node: 26, postgres: '19', redis: 'redis:8' }
-          - { node: 26, postgres: '', redis: 'valkey:9' }
-          - { node: '20.19', postgres: '', redis: '' }
+          - { postgres: '19', redis: 'redis:8' }
+          - { postgres: '', redis: 'valkey:9' }
+          - { postgres: '', redis: '' }
     # The version matrix takes MariaDB from Debian's packages. `--init` reaps the processes that tests kill, and
     # Chromium needs more shared memory than Docker's default. The tests of the image and of process 1 create namespaces,
     # which takes `--privileged`.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size=2g
     steps:
       # Some tests build earlier releases from the history.

@@ -57,7 +57,7 @@ export default defineConfig({
   },
   platform: 'node',
   tsconfig: false,
-  transform: { target: 'node20' },
+  transform: { target: 'node26' },
   external: (id) => !id.startsWith('.') && !id.startsWith('@strandline/') && !path.isAbsolute(id),
   // Otherwise a library would be loaded even where the code that imports it has been left out.
   treeshake: { moduleSideEffects: 'no-external' },

@@ -22,8 +22,8 @@ const compilerOptions = {
   skipLibCheck: true,
   module: 'nodenext',
   moduleDetection: 'force',
-  target: 'es2023',
-  lib: ['es2023', 'esnext.disposable'],
+  target: 'es2026',
+  lib: ['es2026', 'esnext.disposable'],
   types: ['node'],
   allowImportingTsExtensions: true,
 };

@@ -1,5 +1,5 @@
 /**
- * The CommonJS build, for loaders that cannot `require` an ES module: Jest, and Node 22 before 22.12. Other versions of
+ * The CommonJS build, for loaders that cannot `require` an ES module, such as Jest's.
  * Node and bundlers take the ES modules for `require` too.
  */
 import { realpathSync, rmSync } from 'node:fs';

@@ -48,7 +48,7 @@ export { bubblewrap, writeNodeImage } from './tools/container.js';
 export { buildGoProgram } from './tools/go.js';
 export { buildGoModule } from './tools/go-modules.js';
 export { buildJavaDatabaseProgram } from './tools/java-databases.js';
-export { nodeProgram, nodeVersions } from './tools/node.js';
+export { nodeProgram } from './tools/node.js';
 export { pythonEnvironment } from './tools/python-application.js';
 export { phpDatabasesTool } from './tools/php-databases.js';
 export { pythonTool } from './tools/python.js';

@@ -149,7 +149,7 @@ export function createProgram(streams: Streams, writeOut: (text: string) => void
       },
     })
     .showHelpAfterError('(run with --help for usage)')
-    // The flag is not called --env-file, because Node 20 intercepts that anywhere on the command line.
+    // The flag is not called --env-file, because Node intercepts that anywhere on the command line.
     .option('--dotenv <file>', 'the env file to load (default: .env.strandline or .env; see below)');
   return refuseDroppedValues(program).addHelpText('after', ENV_FILES_HELP + exitCodesHelp);
 }

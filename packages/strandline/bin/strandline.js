@@ -1,13 +1,10 @@
 #!/usr/bin/env node
 // Node 10 must parse this file, to say that it is too old. So it has no static import, no top-level await and no newer syntax.
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-
-// Every pipeline needs zlib.crc32, which came with 20.15 and 22.2. From there on nothing is refused, even below `engines`.
-if (major > 22 || (major === 22 && minor >= 2) || (major === 20 && minor >= 15)) start();
+if (Number.parseInt(process.versions.node, 10) >= 26) start();
 else {
   process.stderr.write(
-    `strandline: CLI_NODE_VERSION: Node ${process.versions.node} cannot run Strandline. Install Node 20.19, or 22.2 or newer.\n`,
+    `strandline: CLI_NODE_VERSION: Node ${process.versions.node} cannot run Strandline. Install Node 26 or newer.\n`,
   );
   process.exitCode = 2;
 }

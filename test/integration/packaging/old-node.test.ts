@@ -10,19 +10,16 @@ async function status(version: string): Promise<[number | null, string]> {
   return [await command.exitCode(), command.stderr];
 }
 
-test.each(['10', '12', '18', '20.12'])(
-  'Node %s gets one line that names the versions to install',
-  async (version) => {
-    expect(await status(version)).toEqual([
-      2,
-      expect.stringMatching(
-        /^strandline: CLI_NODE_VERSION: Node [\d.]+ cannot run Strandline\. Install .*\n$/,
-      ),
-    ]);
-  },
-);
+test.each(['10', '20', '24'])('Node %s gets one line that names the version to install', async (version) => {
+  expect(await status(version)).toEqual([
+    2,
+    expect.stringMatching(
+      /^strandline: CLI_NODE_VERSION: Node [\d.]+ cannot run Strandline\. Install Node 26 or newer\.\n$/,
+    ),
+  ]);
+});
 
-test.each(['20.17', '22.4'])('Node %s is not refused, and reads the config', async (version) => {
-  const [, stderr] = await status(version);
+test('Node 26 is not refused, and reads the config', async () => {
+  const [, stderr] = await status('26');
   expect(stderr).toMatch(/strandline\.yaml[^]*source/);
 });

@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { nodeProgram } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { foreignTable, shop } from '../shared/foreign-outbox.js';
@@ -29,14 +28,14 @@ beforeAll(async () => {
 }, INSTALL_TIMEOUT);
 afterAll(() => caches[Symbol.asyncDispose]());
 
-describe.each(MANAGERS)('on Node 20, %s', { timeout: INSTALL_TIMEOUT }, (_, script, flags, runner) => {
+describe.each(MANAGERS)('%s', { timeout: INSTALL_TIMEOUT }, (_, script, flags, runner) => {
   let project: Project;
   /** The installed command. */
   let command: readonly [string, ...string[]];
 
   beforeAll(async () => {
     project = new Project();
-    const node = await nodeProgram('20');
+    const node = process.execPath;
     const manager = path.join(await tools.directory(), 'node_modules', script);
     const cache = caches.file(`cache-${path.dirname(script).replaceAll('/', '-')}`);
     const settings =

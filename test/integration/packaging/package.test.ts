@@ -1,6 +1,5 @@
 import { cpSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { nodeProgram, nodeVersions } from '@strandline/servers';
 import { testDatabase } from '@strandline/test-kit';
 import semver from 'semver';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -129,7 +128,7 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
       '--module',
       'node16',
     ]);
-    const { stdout } = await project.run(await nodeProgram('26'), ['registry.mjs']);
+    const { stdout } = await project.run(process.execPath, ['registry.mjs']);
     expect(stdout).toMatch(
       /^strandline_handler_duration_seconds_bucket\{le="\+Inf",(?=.*app="shop").*pipeline="orders".*\} 1$/m,
     );
@@ -142,34 +141,30 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
     expect(JSON.parse(stdout)).toEqual({ isOneCopy: false, unrecognized: [], calls: 1 });
   });
 
-  describe.each(nodeVersions)('on Node %s', (major) => {
-    test('have no dependency that asks for another Node', async () => {
-      const node = await project.run(await nodeProgram(major), ['--version']);
-      const { packages } = JSON.parse(project.read('package-lock.json')) as {
-        packages: Record<string, { engines?: { node?: string } }>;
-      };
-      const refusing = Object.entries(packages).filter(
-        ([, { engines }]) => !semver.satisfies(node.stdout.trim(), engines?.node ?? '*'),
-      );
-      expect(refusing.map(([name]) => name)).toEqual([]);
-    });
+  test('have no dependency that asks for another Node', async () => {
+    const { packages } = JSON.parse(project.read('package-lock.json')) as {
+      packages: Record<string, { engines?: { node?: string } }>;
+    };
+    const refusing = Object.entries(packages).filter(
+      ([, { engines }]) => !semver.satisfies(process.version, engines?.node ?? '*'),
+    );
+    expect(refusing.map(([name]) => name)).toEqual([]);
+  });
 
-    test('deliver from Postgres, MySQL and Kafka, and serve the console', async () => {
-      const node = await nodeProgram(major);
-      await expectApplicationWorks(project, async (env) => {
-        const { stdout, stderr } = await project.run(node, ['installed.mjs'], env);
-        expect(stderr).not.toContain('Warning');
-        return stdout;
-      });
+  test('deliver from Postgres, MySQL and Kafka, and serve the console', async () => {
+    await expectApplicationWorks(project, async (env) => {
+      const { stdout, stderr } = await project.run(process.execPath, ['installed.mjs'], env);
+      expect(stderr).not.toContain('Warning');
+      return stdout;
     });
+  });
 
-    test('lend themselves to a config and a thread outside the project, in TypeScript and with subpaths', async () => {
-      await using elsewhere = new Project();
-      for (const [file, text] of Object.entries(WITHOUT_INSTALLATION)) elsewhere.write(file, text);
-      const run = elsewhere.start(await nodeProgram(major), [project.strandline, 'run']);
-      await run.says('rejected by testEvent');
-      expect(run.stderr).toContain('PermanentError');
-    });
+  test('lend themselves to a config and a thread outside the project, in TypeScript and with subpaths', async () => {
+    await using elsewhere = new Project();
+    for (const [file, text] of Object.entries(WITHOUT_INSTALLATION)) elsewhere.write(file, text);
+    const run = elsewhere.start(process.execPath, [project.strandline, 'run']);
+    await run.says('rejected by testEvent');
+    expect(run.stderr).toContain('PermanentError');
   });
 
   test.each([
@@ -209,20 +204,20 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
   });
 
   describe('in the Jest of a NestJS application', () => {
-    const jest = async (node: string, name: string, env = {}): Promise<string> => {
+    const jest = async (name: string, env = {}): Promise<string> => {
       const modules = path.join(await tools.directory(), 'node_modules');
       writeJestProject(project, modules);
       const args = [path.join(modules, name, 'bin', 'jest.js'), '--runInBand'];
-      return (await project.run(node, args, env)).stderr;
+      return (await project.run(process.execPath, args, env)).stderr;
     };
 
     test('load in version 29', async () => {
-      expect(await jest(process.execPath, 'jest29')).toContain('3 passed, 3 total');
+      expect(await jest('jest29')).toContain('3 passed, 3 total');
     });
 
-    test('load in version 30 on the newest Node, and work with real servers', async () => {
+    test('load in version 30, and work with real servers', async () => {
       await expectApplicationWorks(project, async (env) => {
-        expect(await jest(await nodeProgram('26'), 'jest', env)).toContain('4 passed, 4 total');
+        expect(await jest('jest', env)).toContain('4 passed, 4 total');
         return project.read('result.json');
       });
     });
@@ -249,7 +244,7 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
       `--store-dir=${store}/store`,
       `--config.cache-dir=${store}/cache`,
     ];
-    await other.run(await tool('pnpm'), ['add', ...flags, ...tarballs, '@types/node@20']);
+    await other.run(await tool('pnpm'), ['add', ...flags, ...tarballs, '@types/node@26']);
     await expectCompilesAndRuns(other, ['main.mts', 'main.cts'], { module: 'node16', target: 'ES2022' });
     await expectFirstPipeline(other);
   });

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseEnv } from 'node:util';
-import { nodeProgram, startPostgres, startRedis } from '@strandline/servers';
+import { startPostgres, startRedis } from '@strandline/servers';
 import { STOCK, waitUntil } from '@strandline/test-kit';
 import pg from 'pg';
 import { redisOffsets } from 'strandline';
@@ -13,7 +13,7 @@ import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
 const BIN = path.resolve(import.meta.dirname, '../../../packages/strandline/bin/strandline.js');
 
 describe.each(['redis:8', 'valkey:9'])('%s', (version) => {
-  test('Node 26 and Postgres 19 need no restart, and deliver across a crash and a dropped slot', async () => {
+  test('Postgres 19 needs no restart, and delivers across a crash and a dropped slot', async () => {
     await using server = await startPostgres({ version: '19', settings: { ...STOCK, wal_level: 'replica' } });
     await using redis = await startRedis({ version });
     await using receiver = await TestReceiver.listen();
@@ -30,7 +30,7 @@ describe.each(['redis:8', 'valkey:9'])('%s', (version) => {
     const init = await folder.ask(['init', ...flags, '--force', '--create-table', '--apply']);
     expect(init.stdout, init.stderr).toContain('The setup is finished.');
     const env = parseEnv(readFileSync(folder.file('.env.strandline'), 'utf8')) as Record<string, string>;
-    const options = { env, program: [await nodeProgram('26'), BIN] as const };
+    const options = { env, program: [process.execPath, BIN] as const };
     const insert = (step: number): Promise<unknown> =>
       sql(`insert into strandline_outbox (key, type, payload) values ('a', 'ok', '"step ${String(step)}"')`);
     const steps = (): string[] => [

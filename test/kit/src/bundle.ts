@@ -62,7 +62,7 @@ async function writeBundle(directory: string): Promise<void> {
     build: {
       ssr: true,
       outDir: directory,
-      target: 'node20',
+      target: 'node26',
       minify: false,
       rolldownOptions: { input, output: { comments: false } },
     },

@@ -1,11 +1,8 @@
 import { reasonOf, ServerError } from '../errors.js';
 import { installCondaPackages } from '../origins/conda-packages.js';
 
-/** The major versions of Node on which the installed package is tested. */
-export const nodeVersions = ['20', '22', '24', '26'] as const;
-
 /**
- * The path of a Node of this major version: the running one, or conda-forge's in the project's cache.
+ * The path of a Node of this major version: the running one, or conda-forge's in the project's cache. For the test that older ones are refused.
  *
  * @throws ServerError `SERVER_UNAVAILABLE`
  */

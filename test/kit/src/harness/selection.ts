@@ -358,7 +358,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     concerns: ['test/chaos/', 'packages/kafka/', ...SOURCES, ...RECOVERY],
   },
   packaging: {
-    about: 'Node versions, package managers, bundlers, a git install, the image, and the demo',
+    about: 'older Nodes, package managers, bundlers, a git install, the image, and the demo',
     files: ['integration/packaging/*'],
     concerns: [
       'infra/release/',
