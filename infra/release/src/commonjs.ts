@@ -30,8 +30,8 @@ export const ofAnyRealm = (type) => ({
 });`;
 const BUILT_IN = /^(?:(?:Aggregate|Range|Syntax|Type)?Error|ArrayBuffer|Date|Promise|Uint8Array)$/;
 
-/** Hono is an ES module only, so this build contains it, its extensions and what those import. */
-const HONO = /^(?:hono(?:\/|$)|@hono\/)/;
+/** Commander and Hono are ES modules only, so this build contains them, Hono's extensions and what those import. */
+const CONTAINED = /^(?:commander$|hono(?:\/|$)|@hono\/)/;
 /** Dependencies of ours that the extensions import too. Zod's classes must exist once. */
 const SHARED = /^(?:zod|yaml)(?:\/|$)/;
 
@@ -48,11 +48,13 @@ export async function buildCommonJs(main: Workspace, target: string): Promise<vo
       if (importer !== undefined && !importer.startsWith(path.join(base, main.folder) + path.sep))
         return null;
       // The target has no node_modules.
-      return HONO.test(id) ? this.resolve(id, import.meta.filename) : false;
+      return CONTAINED.test(id) ? this.resolve(id, import.meta.filename) : false;
     },
     load: (id) => (id === ANY_REALM ? ANY_REALM_SOURCE : null),
     transform: (code, id) =>
-      id.startsWith('\0') ? null : adapt(code, path.relative(chunks, id).replaceAll(path.sep, '/')),
+      id.startsWith('\0') || id.endsWith('.cjs')
+        ? null
+        : adapt(code, path.relative(chunks, id).replaceAll(path.sep, '/')),
   };
   const build = await rolldown({
     input: Object.fromEntries(
