@@ -36,16 +36,16 @@ const PICTURES = [
 say(`Running the demo shop for ${String(RUN / 1_000)} seconds …`);
 const startedAt = Date.now();
 await mkdir(FOLDER, { recursive: true });
-await using(openShop(), async (shop) => {
+{
+  await using shop = await openShop();
   await shop.run(startedAt + RUN);
-  await using(testBrowser(), async (browser) => {
-    for (const { before, viewport = { width: 1280, height: 1000 }, ...picture } of PICTURES) {
-      await before?.(shop);
-      const options = { origin: shop.url, viewport };
-      await using(browser.open(options), (opened) => take(picture, opened, shop.token));
-    }
-  });
-});
+  await using browser = await testBrowser();
+  for (const { before, viewport = { width: 1280, height: 1000 }, ...picture } of PICTURES) {
+    await before?.(shop);
+    await using opened = await browser.open({ origin: shop.url, viewport });
+    await take(picture, opened, shop.token);
+  }
+}
 say(`Saved the screenshots in ${path.relative(root, FOLDER)}.`);
 
 async function take({ name, at, first }, { page, faults }, token) {
@@ -61,16 +61,6 @@ async function take({ name, at, first }, { page, faults }, token) {
   const wrong = await faults.all();
   if (wrong.length > 0) throw new Error(`The console reported errors at ${at}:\n${wrong.join('\n')}`);
   say(`${name}.png, ${String(Math.round(picture.length / 1_000))} kB`);
-}
-
-/** Node 20 has no `await using`. */
-async function using(opening, use) {
-  const opened = await opening;
-  try {
-    await use(opened);
-  } finally {
-    await opened[Symbol.asyncDispose]();
-  }
 }
 
 /** In the page: moments by the clock are told as if the shop had opened at the same time each night. */

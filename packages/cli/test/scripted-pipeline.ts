@@ -23,8 +23,8 @@ export class ScriptedPipeline implements Pipeline {
   readonly handlerParts: Pipeline['handlerParts'] = [];
   readonly finished: Promise<void>;
   state: PipelineStatus['state'] = 'idle';
-  readonly #finished: PromiseWithResolvers;
-  readonly #started = withResolvers();
+  readonly #finished: PromiseWithResolvers<void>;
+  readonly #started = Promise.withResolvers<void>();
 
   /** @param parts not needed by the supervision tests */
   constructor(
@@ -35,7 +35,7 @@ export class ScriptedPipeline implements Pipeline {
   ) {
     this.name = name;
     Object.assign(this, parts);
-    this.#finished = withResolvers();
+    this.#finished = Promise.withResolvers<void>();
     this.finished = this.#finished.promise;
   }
 
@@ -141,21 +141,4 @@ export class ScriptedPipeline implements Pipeline {
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
-}
-
-interface PromiseWithResolvers {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (reason: unknown) => void;
-}
-
-/** Promise.withResolvers is not in Node 20. */
-function withResolvers(): PromiseWithResolvers {
-  let resolve: () => void = () => undefined;
-  let reject: (reason: unknown) => void = () => undefined;
-  const promise = new Promise<void>((onResolve, onReject) => {
-    resolve = onResolve;
-    reject = onReject;
-  });
-  return { promise, resolve, reject };
 }

@@ -153,7 +153,6 @@ describe('events that are written in a replay', () => {
 
   test('no async context is followed before or after a replay, even if its handler never returns', async () => {
     const run = vi.spyOn(AsyncLocalStorage.prototype, 'run');
-    const disable = vi.spyOn(AsyncLocalStorage.prototype, 'disable');
     onTestFinished(() => void vi.restoreAllMocks());
     const begun = gate();
     const handle: Handler = (_, { replay }) => (replay ? (begun.open(), gate().promise) : write());
@@ -163,7 +162,6 @@ describe('events that are written in a replay', () => {
     const replay = await shop.pipeline.replay({ from: 'earliest', key: 'a' });
     await begun.promise;
     await replay.stop();
-    expect(disable.mock.contexts).toEqual([run.mock.contexts[0]]);
     run.mockClear();
     await shop.deliver({ key: 'b' });
     expect(run).not.toHaveBeenCalled();

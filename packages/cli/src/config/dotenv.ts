@@ -52,8 +52,8 @@ export function defaultEnvFile(exported: Variables, warn?: Warn): string | undef
 }
 
 /**
- * Sets the file's variables that are unset. Throws `CLI_FILE` and `PIPELINE_CONFIG`. The parser is dotenv's, because that of Node 20
- * loses the variable after a line with only spaces.
+ * Sets the file's variables that are unset. Throws `CLI_FILE` and `PIPELINE_CONFIG`. The parser is dotenv's, because `util.parseEnv`
+ * ignores `NAME: value` and cuts a value at an escaped quote.
  *
  * @param replaces the command replaces the file's values, so exported ones may differ
  */

@@ -11,9 +11,6 @@ import { isThenable } from './results.js';
  *
  * Where such a write fails the call, the listener throws before the statement is sent. The call fails even if it catches that error,
  * because it would otherwise settle without the work that follows the write.
- *
- * Before Node 24, an enabled AsyncLocalStorage slows every promise of the process. This one is therefore enabled only while a replayed
- * call is running.
  */
 
 /** `@strandline/outbox` calls the functions of this set in `globalThis` before it writes. The name is shared between versions. */
@@ -82,7 +79,6 @@ function end(call: ReplayedCall): void {
   call.notes = null;
   if (!RUNNING.delete(call) || RUNNING.size > 0) return;
   listeners().delete(onWrite);
-  CURRENT.disable();
 }
 
 function onWrite(): void {

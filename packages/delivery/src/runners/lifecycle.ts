@@ -1,6 +1,5 @@
 import { makePasteable, type Logger } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
-import { withResolvers } from '../support/promises.js';
 import { errorWarning } from '../support/warnings.js';
 import type { PipelineState } from '../telemetry/states.js';
 
@@ -21,8 +20,8 @@ export class Lifecycle {
   hasWorked = false;
   readonly #options: LifecycleOptions;
   readonly #stopping = new AbortController();
-  readonly #started = withResolvers();
-  readonly #end = withResolvers();
+  readonly #started = Promise.withResolvers<void>();
+  readonly #end = Promise.withResolvers<void>();
   /** Aborts on `stop`. */
   readonly signal: AbortSignal = this.#stopping.signal;
   readonly finished: Promise<void> = this.#end.promise;

@@ -18,7 +18,7 @@ import type { InstanceDetails } from '../status/instance-details.js';
 import { faultOf } from '../status/reported-error.js';
 import type { RunnerStatus } from '../status/status.js';
 import { completeSource } from '../support/complete-ports.js';
-import { raceWithAbort, withResolvers } from '../support/promises.js';
+import { raceWithAbort } from '../support/promises.js';
 import { addTotals, Counters, type Totals } from '../telemetry/counters.js';
 import { Lifecycle } from './lifecycle.js';
 import { LogRunner } from './log-runner.js';
@@ -44,7 +44,7 @@ export class PartitionedRunner implements Runner {
   readonly #request: Pick<JoinRequest, 'pipeline' | 'signal' | 'log'>;
   readonly #shared: SharedLimits;
   readonly #partitions = new Map<number, Partition>();
-  readonly #failed = withResolvers();
+  readonly #failed = Promise.withResolvers<void>();
   #revokedTotals: Totals = new Counters().totals();
 
   constructor(options: RunnerOptions, source: PartitionedSource) {

@@ -5,7 +5,6 @@ import type { Committer } from '../engine/committer.js';
 import type { Dispatcher } from '../engine/dispatcher.js';
 import type { HaltedKeys } from '../engine/halted-keys.js';
 import type { SessionContext } from '../engine/session-context.js';
-import { withResolvers } from '../support/promises.js';
 import { problemWarning } from '../support/warnings.js';
 import type { Background } from './background.js';
 import type { Backpressure } from './backpressure.js';
@@ -40,8 +39,8 @@ export class Shutdown {
   readonly #background: Background | undefined;
   readonly #hanging: HangingCalls;
   readonly #stores: FailingStores;
-  readonly #begun = withResolvers();
-  readonly #stopped = withResolvers();
+  readonly #begun = Promise.withResolvers<void>();
+  readonly #stopped = Promise.withResolvers<void>();
   /** The first cause wins. Its error is null after `stop`. */
   #cause: { readonly error: unknown } | null = null;
 
@@ -141,7 +140,7 @@ export class Shutdown {
   async #awaitCalls(idle: Promise<unknown>): Promise<'ended' | 'hanging' | 'expired'> {
     const { config, scope } = this.#context;
     const deadline = performance.now() + config.drainTimeout + ABORT_GRACE;
-    const onlyHanging = withResolvers();
+    const onlyHanging = Promise.withResolvers<void>();
     const check = (): void => {
       if (this.#hanging.check()) onlyHanging.resolve();
     };

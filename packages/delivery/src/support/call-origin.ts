@@ -32,13 +32,11 @@ export class CallOrigin {
   }
 
   run<T>(call: () => T): T {
-    return this.#start === null
-      ? inOwnContext(call)
-      : this.#start.runInAsyncScope(inOwnContext<T>, null, call);
+    return this.#start === null ? inOwnContext(call) : this.#start.runInAsyncScope(call);
   }
 }
 
-/** Makes a call in a copy of the current context. Before Node 24, `enterWith` writes to the resource, so each call needs its own. */
+/** Makes a call in the current context, and restores that afterwards, so that the next call does not see this one's `enterWith`. */
 export function inOwnContext<T>(call: () => T): T {
   return new AsyncResource(RESOURCE).runInAsyncScope(call);
 }

@@ -1,28 +1,11 @@
-/** Promise.withResolvers is not in Node 20. */
-export interface PromiseWithResolvers {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (reason: unknown) => void;
-}
-
-export function withResolvers(): PromiseWithResolvers {
-  let resolve: () => void = () => undefined;
-  let reject: (reason: unknown) => void = () => undefined;
-  const promise = new Promise<void>((onResolve, onReject) => {
-    resolve = onResolve;
-    reject = onReject;
-  });
-  return { promise, resolve, reject };
-}
-
 /** Settles as the first of the promises does, or resolves when the signal aborts. It leaves no listener on the signal. */
 export async function raceWithAbort(
   signal: AbortSignal,
   ...promises: readonly Promise<unknown>[]
 ): Promise<void> {
-  const { promise: aborted, resolve } = withResolvers();
+  const { promise: aborted, resolve } = Promise.withResolvers<unknown>();
   signal.addEventListener('abort', resolve);
-  if (signal.aborted) resolve();
+  if (signal.aborted) resolve(undefined);
   try {
     await Promise.race([...promises, aborted]);
   } finally {
@@ -32,11 +15,11 @@ export async function raceWithAbort(
 
 /** A condition variable. `notify` allocates nothing without a waiter, so it may be called for every event. */
 export class Condition {
-  #next: PromiseWithResolvers | null = null;
+  #next: PromiseWithResolvers<void> | null = null;
 
   /** Resolves at the next `notify`. */
   wait(): Promise<void> {
-    return (this.#next ??= withResolvers()).promise;
+    return (this.#next ??= Promise.withResolvers<void>()).promise;
   }
 
   notify(): void {

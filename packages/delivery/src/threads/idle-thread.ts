@@ -1,4 +1,3 @@
-import { withResolvers } from '../support/promises.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import type { InboxQuestion } from './inbox-questions.js';
 import type { ThreadSettings } from './messages.js';
@@ -10,7 +9,7 @@ import { Thread } from './thread.js';
  */
 export class IdleThread {
   readonly #thread: Thread;
-  readonly #ready = withResolvers();
+  readonly #ready = Promise.withResolvers<void>();
   #questions = 0;
   hasEnded = false;
 

@@ -1,7 +1,6 @@
 import { warning, type Logger } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { threadEndedError, threadModuleError } from '../support/errors.js';
-import { withResolvers, type PromiseWithResolvers } from '../support/promises.js';
 import { blame, type SuspectSet } from './blame.js';
 import type { ThreadCall } from './call.js';
 import type { InboxQuestion } from './inbox-questions.js';
@@ -45,7 +44,7 @@ export class Supervisor {
   #restartTimer: NodeJS.Timeout | undefined;
   /** One of its threads has been ready. */
   #wasUp = false;
-  #opening: PromiseWithResolvers | null = null;
+  #opening: PromiseWithResolvers<void> | null = null;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
@@ -63,7 +62,7 @@ export class Supervisor {
   /** Resolves when its thread accepts calls. Throws `THREAD_MODULE` if a module cannot be loaded. */
   open(): Promise<void> {
     if (this.isUp) return Promise.resolve();
-    this.#opening ??= withResolvers();
+    this.#opening ??= Promise.withResolvers<void>();
     const { promise } = this.#opening;
     if (this.#state === 'idle') this.#start();
     return promise;

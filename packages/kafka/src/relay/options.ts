@@ -1,4 +1,3 @@
-import * as zlib from 'node:zlib';
 import type { Duration, OutboxEvent, Size } from '@strandline/core';
 import { duration, ofType, parseConfig, size } from '@strandline/core/schemas';
 import { clusterFields, type ClusterConfig, type ClusterOptions } from '../client/cluster-options.js';
@@ -42,7 +41,7 @@ export interface RelayKafkaOptions extends ClusterOptions {
    * id. No transactions are used, and a replay uses no id. Default `strandline-<pipeline>`.
    */
   readonly transactionalId?: string | false;
-  /** The compression of record batches. `zstd` needs Node 22.15. Default `none`. */
+  /** The compression of record batches. Default `none`. */
   readonly compression?: Compression;
   /** How long to wait for more events before sending. Events that arrive during a request always share the next one. Default 0. */
   readonly linger?: Duration;
@@ -113,10 +112,7 @@ const schema = z.strictObject({
     .union([z.string().min(1).max(250), z.literal(false)])
     .nullable()
     .default(null),
-  compression: z
-    .enum(['none', 'gzip', 'snappy', 'lz4', 'zstd'])
-    .default('none')
-    .refine((name) => name !== 'zstd' || hasZstd(), { error: 'needs Node 22.15 or newer' }),
+  compression: z.enum(['none', 'gzip', 'snappy', 'lz4', 'zstd']).default('none'),
   linger: duration(z.number().int().min(0).max(60_000)).default(0),
   maxBatch: z
     .strictObject({ events: count.default(10_000), bytes: size(count).default(BATCH_BYTES) })
@@ -137,8 +133,4 @@ export function validate(options: RelayKafkaOptions): ValidOptions {
     keyOf: key ?? null,
     headersOf: headers ?? null,
   });
-}
-
-function hasZstd(): boolean {
-  return 'zstdCompressSync' in zlib;
 }

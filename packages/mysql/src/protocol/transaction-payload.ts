@@ -15,7 +15,7 @@ const SLICE = 4_096;
 
 /**
  * The events inside a compressed transaction, each with its own header and without a checksum. They are expanded on
- * demand, because a transaction may be a gigabyte.
+ * demand, because a transaction may be a gigabyte. That takes fzstd: `node:zlib` has no synchronous stream.
  *
  * @param body the body of the payload event, without the checksum
  */

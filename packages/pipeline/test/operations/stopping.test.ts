@@ -2,7 +2,6 @@ import type { IdentityRequest } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
 import { expect, test } from 'vitest';
 import type { Pipeline } from '../../src/api/pipeline.js';
-import { withResolvers } from '../../../delivery/src/support/promises.js';
 import { offsetAt } from '../../../delivery/test/helpers/fixtures.js';
 import { offsetHarness } from './offset-harness.js';
 
@@ -18,7 +17,7 @@ test.each<[string, 'compareIdentity' | 'inspect', (pipeline: Pipeline) => Promis
   ['previewReplay', 'inspect', (pipeline) => pipeline.previewReplay({ from: 'earliest' })],
 ])('%s fails with PIPELINE_STATE when the pipeline stops during %s', async (_, method, command) => {
   const { pipeline, source } = offsetHarness(offsetAt(50));
-  const asked = withResolvers();
+  const asked = Promise.withResolvers<void>();
   // The SQL sources reject with the signal's reason, too.
   Object.assign(source, {
     [method]: ({ signal }: Pick<IdentityRequest, 'signal'>) => {

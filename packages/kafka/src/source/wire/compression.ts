@@ -1,10 +1,8 @@
 import { compressionsAlgorithmsByBitmask } from '@platformatic/kafka';
 import type { Position } from '@strandline/core';
-import { decompress as expandZstd } from 'fzstd';
 import { KafkaSourceError } from '../errors.js';
 
 const SNAPPY = 2;
-const ZSTD = 4;
 
 /** The Java client frames Snappy data as `\x82SNAPPY\0`, two version numbers, and length-prefixed blocks. */
 const BLOCKS = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00]);
@@ -18,8 +16,6 @@ const BLOCKS_HEAD = BLOCKS.length + 8;
  */
 export function decompress(compression: number, data: Buffer, position: Position): Buffer {
   const algorithm = compressionsAlgorithmsByBitmask[String(compression)];
-  // Node.js has zstd only from 22.15.
-  if (compression === ZSTD && algorithm?.available !== true) return Buffer.from(expandZstd(data));
   if (algorithm === undefined || !algorithm.available) {
     throw new KafkaSourceError(
       'KAFKA_BATCH',
