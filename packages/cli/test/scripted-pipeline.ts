@@ -24,7 +24,7 @@ export class ScriptedPipeline implements Pipeline {
   readonly finished: Promise<void>;
   state: PipelineStatus['state'] = 'idle';
   readonly #finished: PromiseWithResolvers<void>;
-  readonly #started = Promise.withResolvers<void>();
+  readonly #started: PromiseWithResolvers<void> = Promise.withResolvers();
 
   /** @param parts not needed by the supervision tests */
   constructor(
@@ -35,7 +35,7 @@ export class ScriptedPipeline implements Pipeline {
   ) {
     this.name = name;
     Object.assign(this, parts);
-    this.#finished = Promise.withResolvers<void>();
+    this.#finished = Promise.withResolvers();
     this.finished = this.#finished.promise;
   }
 

@@ -141,7 +141,7 @@ describe('the tarballs', { timeout: INSTALL_TIMEOUT }, () => {
     expect(JSON.parse(stdout)).toEqual({ isOneCopy: false, unrecognized: [], calls: 1 });
   });
 
-  test('have no dependency that asks for another Node', async () => {
+  test('have no dependency that asks for another Node', () => {
     const { packages } = JSON.parse(project.read('package-lock.json')) as {
       packages: Record<string, { engines?: { node?: string } }>;
     };

@@ -20,8 +20,8 @@ export class Lifecycle {
   hasWorked = false;
   readonly #options: LifecycleOptions;
   readonly #stopping = new AbortController();
-  readonly #started = Promise.withResolvers<void>();
-  readonly #end = Promise.withResolvers<void>();
+  readonly #started: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #end: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Aborts on `stop`. */
   readonly signal: AbortSignal = this.#stopping.signal;
   readonly finished: Promise<void> = this.#end.promise;

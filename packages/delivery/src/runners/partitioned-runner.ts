@@ -44,7 +44,7 @@ export class PartitionedRunner implements Runner {
   readonly #request: Pick<JoinRequest, 'pipeline' | 'signal' | 'log'>;
   readonly #shared: SharedLimits;
   readonly #partitions = new Map<number, Partition>();
-  readonly #failed = Promise.withResolvers<void>();
+  readonly #failed: PromiseWithResolvers<void> = Promise.withResolvers();
   #revokedTotals: Totals = new Counters().totals();
 
   constructor(options: RunnerOptions, source: PartitionedSource) {

@@ -39,8 +39,8 @@ export class Shutdown {
   readonly #background: Background | undefined;
   readonly #hanging: HangingCalls;
   readonly #stores: FailingStores;
-  readonly #begun = Promise.withResolvers<void>();
-  readonly #stopped = Promise.withResolvers<void>();
+  readonly #begun: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #stopped: PromiseWithResolvers<void> = Promise.withResolvers();
   /** The first cause wins. Its error is null after `stop`. */
   #cause: { readonly error: unknown } | null = null;
 
@@ -140,7 +140,7 @@ export class Shutdown {
   async #awaitCalls(idle: Promise<unknown>): Promise<'ended' | 'hanging' | 'expired'> {
     const { config, scope } = this.#context;
     const deadline = performance.now() + config.drainTimeout + ABORT_GRACE;
-    const onlyHanging = Promise.withResolvers<void>();
+    const onlyHanging: PromiseWithResolvers<void> = Promise.withResolvers();
     const check = (): void => {
       if (this.#hanging.check()) onlyHanging.resolve();
     };

@@ -19,7 +19,7 @@ export class Condition {
 
   /** Resolves at the next `notify`. */
   wait(): Promise<void> {
-    return (this.#next ??= Promise.withResolvers<void>()).promise;
+    return (this.#next ??= Promise.withResolvers()).promise;
   }
 
   notify(): void {

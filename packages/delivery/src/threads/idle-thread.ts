@@ -9,7 +9,7 @@ import { Thread } from './thread.js';
  */
 export class IdleThread {
   readonly #thread: Thread;
-  readonly #ready = Promise.withResolvers<void>();
+  readonly #ready: PromiseWithResolvers<void> = Promise.withResolvers();
   #questions = 0;
   hasEnded = false;
 

@@ -62,7 +62,7 @@ export class Supervisor {
   /** Resolves when its thread accepts calls. Throws `THREAD_MODULE` if a module cannot be loaded. */
   open(): Promise<void> {
     if (this.isUp) return Promise.resolve();
-    this.#opening ??= Promise.withResolvers<void>();
+    this.#opening ??= Promise.withResolvers();
     const { promise } = this.#opening;
     if (this.#state === 'idle') this.#start();
     return promise;

@@ -17,7 +17,7 @@ test.each<[string, 'compareIdentity' | 'inspect', (pipeline: Pipeline) => Promis
   ['previewReplay', 'inspect', (pipeline) => pipeline.previewReplay({ from: 'earliest' })],
 ])('%s fails with PIPELINE_STATE when the pipeline stops during %s', async (_, method, command) => {
   const { pipeline, source } = offsetHarness(offsetAt(50));
-  const asked = Promise.withResolvers<void>();
+  const asked: PromiseWithResolvers<void> = Promise.withResolvers();
   // The SQL sources reject with the signal's reason, too.
   Object.assign(source, {
     [method]: ({ signal }: Pick<IdentityRequest, 'signal'>) => {
