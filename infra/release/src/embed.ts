@@ -11,6 +11,8 @@ interface EmbeddedLibrary {
   /** The packages that it loads at run time if they are installed. */
   readonly optional?: Ranges;
   readonly alias?: Readonly<Record<string, string>>;
+  /** Further entry points, which share the library's copy, and the names of their exports. */
+  readonly entries?: Readonly<Record<string, RegExp>>;
 }
 
 /**
@@ -22,11 +24,20 @@ export const EMBEDDED: Readonly<Record<string, EmbeddedLibrary>> = {
     optional: { '@node-rs/crc32': '^1.10.6' },
     // The main entry reads a WebAssembly file, which a user's bundle would lack.
     alias: { '@platformatic/wasm-utils': '@platformatic/wasm-utils/bundled' },
+    // The main entry's codecs are deprecated, and load files at run time.
+    entries: { '@platformatic/kafka/apis': /V\d+$/ },
   },
   // This also gives it the pinned mysql2, whose private fields we use.
   '@vlasky/zongji': { external: ['iconv-lite', 'mysql2'] },
   uuid: {},
 };
+
+/** The embedded library that an import names, if any. */
+export function embeddedLibraryOf(specifier: string): string | undefined {
+  return Object.keys(EMBEDDED).find(
+    (name) => name === specifier || specifier in (EMBEDDED[name]?.entries ?? {}),
+  );
+}
 
 /** The path of an embedded library's module, for the build in `folder` that imports it. */
 export function embeddedFile(folder: string, library: string): string {
@@ -35,12 +46,15 @@ export function embeddedFile(folder: string, library: string): string {
 
 /** One module with the given exports of a library and the code that they need, followed by the licenses. */
 export async function embed(from: string, library: string, names: readonly string[]): Promise<string> {
-  const { external = [], alias = {} } = EMBEDDED[library] ?? {};
+  const { external = [], alias = {}, entries = {} } = EMBEDDED[library] ?? {};
+  const sourceOf = (name: string): string =>
+    Object.entries(entries).find(([, exported]) => exported.test(name))?.[0] ?? library;
   const entry = path.join(from, 'embedded-entry.js');
   const plugin: Plugin = {
     name: 'embed',
     resolveId: (id) => (id === entry ? id : null),
-    load: (id) => (id === entry ? `export { ${names.join(', ')} } from '${library}';` : null),
+    load: (id) =>
+      id === entry ? names.map((name) => `export { ${name} } from '${sourceOf(name)}';`).join('\n') : null,
     // The banner of many ES module bundles declares `createRequire`, and a second import of the name is a syntax error.
     transform: (code) =>
       code.includes(NAMED_IMPORT)

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { EMBEDDED, embeddedFile } from './embed.js';
+import { embeddedFile, embeddedLibraryOf } from './embed.js';
 import { isOurs } from './workspaces.js';
 
 /** tsc and Rolldown print each import on one line. A chunk also imports, without a clause, the libraries of the chunks that it imports. */
@@ -10,9 +10,10 @@ export function link(file: string, text: string): string {
   return text.replaceAll(IMPORT_LINE, (line, _clause: unknown, name: string) => {
     if (isOurs(name))
       throw new Error(`${file} imports the workspace ${name}, which no package has. Bundle it.`);
-    if (!(name in EMBEDDED)) return line;
+    const library = embeddedLibraryOf(name);
+    if (library === undefined) return line;
     const folder = file.slice(0, file.indexOf('/dist/'));
-    return line.replace(/['"][^'"]+['"];$/, `'${relativeTo(file, embeddedFile(folder, name))}';`);
+    return line.replace(/['"][^'"]+['"];$/, `'${relativeTo(file, embeddedFile(folder, library))}';`);
   });
 }
 

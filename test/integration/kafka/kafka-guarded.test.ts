@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
-import { alterUserScramCredentialsV0, Connection } from '@platformatic/kafka';
+import { Connection } from '@platformatic/kafka';
+import { alterUserScramCredentialsV0 } from '@platformatic/kafka/apis';
 import type { ClusterOptions } from '../../../packages/kafka/src/client/cluster-options.js';
 import { freePort, startKafka, type KafkaServer, type KafkaSettings } from '@strandline/servers';
 import {

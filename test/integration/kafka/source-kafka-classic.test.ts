@@ -1,5 +1,5 @@
 import { testKafka, waitUntil, watchFor, type TestKafka } from '@strandline/test-kit';
-import { joinGroupV9, leaveGroupV5 } from '@platformatic/kafka';
+import { joinGroupV9, leaveGroupV5 } from '@platformatic/kafka/apis';
 import { brokerError } from '../../../packages/kafka/src/client/broker-error.js';
 import { Cluster } from '../../../packages/kafka/src/client/cluster.js';
 import { describe, expect, test } from 'vitest';
@@ -121,13 +121,9 @@ describe('processes share a topic by the classic protocol', () => {
 
     const group = kafka.group();
     const { memberId } = await join(group, '');
-    await join(group, memberId ?? '');
+    await join(group, memberId);
     await expect(shop.start('b', { group })).rejects.toMatchObject({ code: 'KAFKA_GROUP' });
-    await cluster.send(
-      await cluster.coordinator(group),
-      [leaveGroupV5.api],
-      [group, [{ memberId: memberId ?? '' }]],
-    );
+    await cluster.send(await cluster.coordinator(group), [leaveGroupV5.api], [group, [{ memberId }]]);
     cluster.close();
   });
 

@@ -39,7 +39,7 @@ async function removeTopics(admin: Admin, name: string): Promise<void> {
 /** Resolves with those that are left. */
 async function removeEmptyGroups(admin: Admin, name: string): Promise<string[]> {
   const groups = [...(await listGroups(admin)).values()].filter(({ id }) => id.startsWith(name));
-  const empty = groups.filter(({ state }) => state === 'EMPTY').map(({ id }) => id);
+  const empty = groups.filter(({ state }) => state === 'Empty').map(({ id }) => id);
   if (empty.length > 0) await admin.deleteGroups({ groups: empty });
   return groups.map(({ id }) => id).filter((id) => !empty.includes(id));
 }

@@ -10,7 +10,7 @@ import {
 /** A group as its coordinator sees it. */
 export interface KafkaGroup {
   readonly protocol: 'classic' | 'consumer';
-  /** As in `STABLE`, `EMPTY`. */
+  /** As in `Stable`, `Empty`. */
   readonly state: string;
   /** Sorted by id. */
   readonly members: readonly KafkaGroupMember[];

@@ -1,4 +1,5 @@
-import type { Consumer, RecordsBatch, fetchV17 } from '@platformatic/kafka';
+import type { Consumer, RecordsBatch } from '@platformatic/kafka';
+import type { fetchV17 } from '@platformatic/kafka/apis';
 
 /** A record as it lies in a partition. */
 export interface KafkaRecordRead {

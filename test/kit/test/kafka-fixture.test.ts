@@ -82,7 +82,7 @@ describe('Kafka of one test', () => {
       stream.on('error', () => undefined).resume();
       const described = await waitUntil('its member has all partitions', async () => {
         const found = await kafka.describeGroup(group);
-        return found?.state === 'STABLE' && found.members[0]?.assignment[topic]?.length === 3
+        return found?.state === 'Stable' && found.members[0]?.assignment[topic]?.length === 3
           ? found
           : undefined;
       });

@@ -1,11 +1,10 @@
+import { ResponseError, type Connection } from '@platformatic/kafka';
 import {
   apiVersionsV3,
   findCoordinatorV4,
   findCoordinatorV5,
   findCoordinatorV6,
-  ResponseError,
-  type Connection,
-} from '@platformatic/kafka';
+} from '@platformatic/kafka/apis';
 import { type Api, newestSupported, type SupportedVersions } from './api.js';
 import type { BrokerAddress, ClusterConfig } from './cluster-options.js';
 import { brokerError } from './broker-error.js';

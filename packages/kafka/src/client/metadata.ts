@@ -1,4 +1,4 @@
-import { metadataV10, metadataV11, metadataV12 } from '@platformatic/kafka';
+import { metadataV10, metadataV11, metadataV12 } from '@platformatic/kafka/apis';
 import type { BrokerAddress } from './cluster-options.js';
 
 interface PartitionView {

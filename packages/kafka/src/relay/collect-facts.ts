@@ -1,4 +1,4 @@
-import { describeConfigsV4, metadataV12 } from '@platformatic/kafka';
+import { describeConfigsV4, metadataV12 } from '@platformatic/kafka/apis';
 import type { Asked } from '@strandline/core';
 import { brokerError } from '../client/broker-error.js';
 import { Cluster } from '../client/cluster.js';

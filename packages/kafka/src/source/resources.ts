@@ -1,4 +1,4 @@
-import { deleteGroupsV2, listGroupsV5, offsetFetchV8, offsetFetchV9 } from '@platformatic/kafka';
+import { deleteGroupsV2, listGroupsV5, offsetFetchV8, offsetFetchV9 } from '@platformatic/kafka/apis';
 import {
   compareIdentities,
   type PipelineResource,

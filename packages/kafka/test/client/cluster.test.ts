@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { apiVersionsV3 } from '@platformatic/kafka';
+import { apiVersionsV3 } from '@platformatic/kafka/apis';
 import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { clusterFields } from '../../src/client/cluster-options.js';

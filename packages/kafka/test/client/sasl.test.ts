@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
-import { apiVersionsV3, Writer } from '@platformatic/kafka';
+import { Writer } from '@platformatic/kafka';
+import { apiVersionsV3 } from '@platformatic/kafka/apis';
 import { registerReloadable } from '@strandline/core';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';

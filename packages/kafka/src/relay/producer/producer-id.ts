@@ -1,4 +1,4 @@
-import { initProducerIdV3, initProducerIdV4, initProducerIdV5 } from '@platformatic/kafka';
+import { initProducerIdV3, initProducerIdV4, initProducerIdV5 } from '@platformatic/kafka/apis';
 import { KafkaError } from '../../client/errors.js';
 import { brokerError } from '../../client/broker-error.js';
 import { notAllowed, type Cluster } from '../../client/cluster.js';

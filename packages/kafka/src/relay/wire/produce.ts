@@ -1,4 +1,5 @@
-import { produceV9, Writer, type Connection } from '@platformatic/kafka';
+import { Writer, type Connection } from '@platformatic/kafka';
+import { produceV9 } from '@platformatic/kafka/apis';
 import type { Api } from '../../client/api.js';
 
 export type ProduceResponse = ReturnType<typeof produceV9.parseResponse>;

@@ -1,4 +1,4 @@
-import { describeConfigsV4, listGroupsV5 } from '@platformatic/kafka';
+import { describeConfigsV4, listGroupsV5 } from '@platformatic/kafka/apis';
 import { advise, remedyOf, strandline, StrandlineError, type Asked } from '@strandline/core';
 import { KafkaError } from '../../client/errors.js';
 import { brokerError } from '../../client/broker-error.js';

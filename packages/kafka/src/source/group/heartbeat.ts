@@ -1,4 +1,4 @@
-import { consumerGroupHeartbeatV1 } from '@platformatic/kafka';
+import { consumerGroupHeartbeatV1 } from '@platformatic/kafka/apis';
 import type { Cluster } from '../../client/cluster.js';
 
 /**

@@ -1,4 +1,4 @@
-import { listOffsetsV7, listOffsetsV8, listOffsetsV9 } from '@platformatic/kafka';
+import { listOffsetsV7, listOffsetsV8, listOffsetsV9 } from '@platformatic/kafka/apis';
 import { KafkaError } from '../../client/errors.js';
 import { brokerError } from '../../client/broker-error.js';
 import { notAllowed, type Cluster } from '../../client/cluster.js';

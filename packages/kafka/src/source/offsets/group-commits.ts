@@ -4,7 +4,7 @@ import {
   offsetCommitV9,
   offsetFetchV8,
   offsetFetchV9,
-} from '@platformatic/kafka';
+} from '@platformatic/kafka/apis';
 import { StrandlineError } from '@strandline/core';
 import { brokerError } from '../../client/broker-error.js';
 import { notAllowed, type Cluster } from '../../client/cluster.js';

@@ -1,4 +1,5 @@
-import { createAPI, offsetForLeaderEpochV4, type Reader } from '@platformatic/kafka';
+import { createAPI, type Reader } from '@platformatic/kafka';
+import { offsetForLeaderEpochV4 } from '@platformatic/kafka/apis';
 import type { Api } from '../../client/api.js';
 import { Bytes } from './bytes.js';
 

@@ -1,4 +1,5 @@
-import { createAPI, fetchV13, fetchV15, type Reader } from '@platformatic/kafka';
+import { createAPI, type Reader } from '@platformatic/kafka';
+import { fetchV13, fetchV15 } from '@platformatic/kafka/apis';
 import type { Api } from '../../client/api.js';
 import { Bytes } from './bytes.js';
 

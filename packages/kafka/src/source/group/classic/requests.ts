@@ -8,7 +8,7 @@ import {
   leaveGroupV5,
   syncGroupV4,
   syncGroupV5,
-} from '@platformatic/kafka';
+} from '@platformatic/kafka/apis';
 import type { Cluster } from '../../../client/cluster.js';
 import type { MemberFence } from '../group-member.js';
 
@@ -79,7 +79,7 @@ export async function joinGroup(
   const isLeader = response.leader === response.memberId && !response.skipAssignment;
   return {
     errorCode: response.errorCode,
-    member: response.memberId ?? '',
+    member: response.memberId,
     generation: response.generationId,
     members: isLeader ? response.members.map(memberOf) : null,
   };
