@@ -1,4 +1,4 @@
-// A receiver of Strandline's webhooks, on the standard library alone (Go 1.19 or newer).
+// A receiver of Strandline's webhooks, on the standard library alone (Go 1.27 or newer).
 //
 //	WEBHOOK_SECRET=whsec_... go run . -port 8000 -journal journal.jsonl
 //
@@ -332,7 +332,7 @@ func (r *receiver) answerCounts(w http.ResponseWriter) {
 
 func secretsOf(text string) ([][]byte, error) {
 	var secrets [][]byte
-	for _, secret := range strings.Fields(text) {
+	for secret := range strings.FieldsSeq(text) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
 		if err != nil || !strings.HasPrefix(secret, "whsec_") {
 			return nil, errors.New("a secret is whsec_ and base64")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A receiver of Strandline's webhooks, on the standard library alone (Python 3.9 or newer).
+"""A receiver of Strandline's webhooks, on the standard library alone (Python 3.15 or newer).
 
     WEBHOOK_SECRET=whsec_... python3 receiver.py --port 8000 --journal journal.jsonl
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A stateless worker for a pool behind one URL (Python 3.9 or newer).
+"""A stateless worker for a pool behind one URL (Python 3.15 or newer).
 
     WEBHOOK_SECRET=whsec_... python3 worker.py --port 8001 --database orders.db
 

@@ -5,6 +5,9 @@ import path from 'node:path';
 const packageDirectory = path.resolve(import.meta.dirname, '..');
 export const projectDirectory = path.resolve(packageDirectory, '..', '..');
 
+/** Names the Python of mysqlclient and moto, which conda-forge cannot install on 3.15. */
+export const pythonVersionFile = path.join(packageDirectory, '.python-version');
+
 /** Whether a file is there and can be reached. */
 export function exists(file: string): Promise<boolean> {
   return access(file).then(

@@ -7,7 +7,9 @@ import { makeCacheDirectory } from '../project-paths.js';
 import type { Tool } from './tool.js';
 
 /** The minor version of the oldest Go that is taken from the PATH. */
-const OLDEST = 21;
+const OLDEST = 27;
+
+export const INSTALL_GO = `Install Go 1.${String(OLDEST)} or newer, or micromamba`;
 
 /**
  * Downloads the modules that a Go program's `go.mod` and `go.sum` name into the project's cache, and compiles the program
@@ -17,7 +19,7 @@ const OLDEST = 21;
  * @throws ServerError `SERVER_UNAVAILABLE` without Go or the modules, and the compiler's error for a faulty program.
  */
 export async function buildGoModule(directory: string): Promise<Tool> {
-  const remedy = `Install Go 1.${String(OLDEST)} or newer, or micromamba, and check that Go can download modules.`;
+  const remedy = `${INSTALL_GO}, and check that Go can download modules.`;
   const go = await localTool('Go with the modules of the program', remedy, async () => {
     const env = await goEnvironment();
     const file = await findGo(env);
@@ -31,13 +33,14 @@ export async function buildGoModule(directory: string): Promise<Tool> {
   return { env: {}, program: (args) => ({ file, args }) };
 }
 
-async function findGo(env: Readonly<Record<string, string>>): Promise<string> {
+/** `go` from the PATH, or from conda-forge. */
+export async function findGo(env: Readonly<Record<string, string>>): Promise<string> {
   const file = await findOnPath('go');
   if (file !== undefined) {
     const said = await runProgram({ file, args: ['version'] }, '/', undefined, env);
     if (Number(/ go1\.(\d+)/.exec(said)?.[1]) >= OLDEST) return file;
   }
-  return (await installCondaPackages(['go-nocgo'])).path('bin/go');
+  return (await installCondaPackages([`go-nocgo=1.${String(OLDEST)}`])).path('bin/go');
 }
 
 /** The file that `go env -w` writes. Asking Go for it would leave counters in the user's home. */

@@ -1,17 +1,18 @@
-import { readdir } from 'node:fs/promises';
-import { reasonOf, ServerError } from '../errors.js';
-import { unpackDebianPackages } from '../origins/debian-packages.js';
+import { readFile } from 'node:fs/promises';
+import { localTool } from '../origins/choose.js';
+import { installCondaPackages } from '../origins/conda-packages.js';
 import { findOnPath, runProgram } from '../process/run-program.js';
+import { pythonVersionFile } from '../project-paths.js';
 import type { Tool } from './tool.js';
 
 /** Below it nothing is tried. */
-const OLDEST = [3, 9] as const;
+const OLDEST = [3, 15] as const;
 
 /**
- * Python 3.9 or newer with its standard library, from the PATH or from Debian packages that are unpacked into the
- * project's cache. It writes no compiled files beside what it runs.
+ * Python 3.15 or newer with its standard library, from the PATH or from conda-forge. It writes no compiled files
+ * beside what it runs.
  *
- * @throws ServerError `SERVER_UNAVAILABLE` with the reason of each way.
+ * @throws ServerError `SERVER_UNAVAILABLE`
  */
 export async function pythonTool(): Promise<Tool> {
   const env = { PYTHONDONTWRITEBYTECODE: '1' };
@@ -20,26 +21,19 @@ export async function pythonTool(): Promise<Tool> {
   if (installed !== undefined && version !== null && isNewEnough(version)) {
     return { env, program: (args) => ({ file: installed, args }) };
   }
-  try {
-    const packages = await unpackDebianPackages(['python3'], undefined, /^python3\.\d+$/);
-    const name = (await readdir(packages.path('usr/bin'))).find((file) => /^python3\.\d+$/.test(file));
-    if (name === undefined) throw new Error('the unpacked packages have no python3.x');
-    return {
-      env: { ...env, PYTHONHOME: packages.path('usr') },
-      program: (args) => packages.program(`usr/bin/${name}`, args),
-    };
-  } catch (error) {
-    const onPath =
-      installed === undefined
-        ? 'there is no python3'
-        : `${installed} is ${version?.join('.') ?? 'not to be started'}`;
-    throw new ServerError(
-      'SERVER_UNAVAILABLE',
-      `No Python ${OLDEST.join('.')} or newer:\n- PATH: ${onPath}\n- Debian packages: ${reasonOf(error)}`,
-      'Install python3, or run on Debian where apt-get can download packages.',
-      error,
-    );
-  }
+  const remedy = `Install Python ${OLDEST.join('.')} or newer, or micromamba.`;
+  const file = await localTool(`Python ${OLDEST.join('.')} or newer`, remedy, condaPython);
+  return { env, program: (args) => ({ file, args }) };
+}
+
+/** The program `python` of conda-forge, with pip. */
+export async function condaPython(): Promise<string> {
+  return (await installCondaPackages([`python=${OLDEST.join('.')}`, 'pip'])).path('bin/python');
+}
+
+/** The conda spec of the Python in `.python-version`. */
+export async function pinnedPython(): Promise<string> {
+  return `python=${(await readFile(pythonVersionFile, 'utf8')).trim()}`;
 }
 
 async function versionOf(file: string): Promise<number[] | null> {
