@@ -9,7 +9,6 @@ INSTALLED_APPS = ["shop"]
 MIDDLEWARE = ["django.middleware.common.CommonMiddleware", "django.middleware.csrf.CsrfViewMiddleware"]
 ROOT_URLCONF = "shop.urls"
 DATABASES = {"default": dj_database_url.config(conn_max_age=60, conn_health_checks=True)}
-DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 
 # The pipeline's errors never contain a response's body, so the reason for a failure is only in this log.
 LOGGING = {

@@ -1,9 +1,12 @@
 import { installCondaPackages } from '../origins/conda-packages.js';
 import type { Packages } from '../origins/packages.js';
+import { pinnedPython } from '../tools/python.js';
 import { locate, startBroker, type LocalBroker } from './local-broker.js';
 
 export function prepareMoto(): Promise<Packages> {
-  return locate('moto', 'Install micromamba.', () => installCondaPackages(['moto=5.1', 'python=3.12']));
+  return locate('moto', 'Install micromamba.', async () =>
+    installCondaPackages(['moto=5.1', await pinnedPython()]),
+  );
 }
 
 /** moto, as an emulator of SNS and of the queues that subscribe to it. It keeps nothing across a kill. */

@@ -4,11 +4,11 @@ import { installCondaPackages } from '../origins/conda-packages.js';
 import { installPypiPackages } from '../origins/pypi-packages.js';
 import { locatePostgres } from '../postgres/postgres-binaries.js';
 
-const condaPackages = ['etcd=3.4.16', 'python=3.12', 'pip'];
+const condaPackages = ['etcd=3.4.16', 'python=3.15', 'pip'];
 
 /** Patroni with everything that it imports for etcd. */
 const pypiPackages = [
-  'patroni==4.1.5',
+  'patroni==4.1.6',
   'dnspython==2.9.2',
   'psutil==7.2.2',
   'psycopg2-binary==2.9.13',
