@@ -112,7 +112,11 @@ for (const program of PROGRAMS) {
       async (kind, code) => {
         const folder = createProjectFolder('producer-');
         onTestFinished(() => rm(folder, { recursive: true, force: true }));
-        await expectOrderedEvents(await paste(code, program, folder), kind, /newid\(/i.test(code));
+        await expectOrderedEvents(
+          await paste(code, program, folder),
+          kind,
+          /(?:newId|uuid7|NewV7)\(/.test(code),
+        );
       },
     );
   });

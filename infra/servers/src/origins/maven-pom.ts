@@ -10,7 +10,7 @@ export interface MavenProject {
   readonly dependencies: readonly (readonly [group: string, artifact: string, version: string])[];
 }
 
-const plugin = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1';
+const plugin = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0';
 
 /** A project for Maven that depends on the server. */
 export function pomOf({ name, version: own, dependencies }: MavenProject): string {

@@ -1,28 +1,35 @@
 import { firstThatApplies } from '../origins/choose.js';
 import { installCondaPackages } from '../origins/conda-packages.js';
+import { installPypiPackages } from '../origins/pypi-packages.js';
+import { pinnedPython } from './python.js';
 import type { Tool } from './tool.js';
 
+const LIBRARIES = [
+  'SQLAlchemy~=2.1.11',
+  'alembic~=1.21',
+  'Django~=6.1.4',
+  'psycopg[binary]~=3.3.11',
+  'PyMySQL~=1.2',
+];
+
 /**
- * Python with SQLAlchemy 2.0, Alembic, Django 5.2, psycopg, mysqlclient and PyMySQL.
+ * Python with SQLAlchemy 2.1, Alembic, Django 6.1, psycopg, mysqlclient and PyMySQL.
  *
  * @throws ServerError `SERVER_UNAVAILABLE`
  */
-export async function pythonOrmsTool(): Promise<Tool> {
-  const launch = (): ReturnType<typeof installCondaPackages> =>
-    installCondaPackages([
-      'sqlalchemy=2.0',
-      'alembic=1',
-      'django=5.2',
-      'psycopg=3',
-      'mysqlclient',
-      'pymysql',
-      'python=3.12',
-    ]);
-  const packages = await firstThatApplies({
+export function pythonOrmsTool(): Promise<Tool> {
+  const launch = async (): Promise<Tool> => {
+    // PyPI's mysqlclient would need a C compiler and MySQL's headers.
+    const file = (await installCondaPackages(['mysqlclient', await pinnedPython(), 'pip'])).path(
+      'bin/python',
+    );
+    const env = { PYTHONPATH: await installPypiPackages(file, LIBRARIES) };
+    return { env, program: (args) => ({ file, args: ['-P', '-s', '-B', ...args] }) };
+  };
+  return firstThatApplies({
     server: 'SQLAlchemy and Django',
     ways: [{ origin: 'local', launch }],
     only: undefined,
     remedy: 'Install micromamba.',
   });
-  return { env: {}, program: (args) => packages.program('bin/python', ['-I', '-B', ...args]) };
 }

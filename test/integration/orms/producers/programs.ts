@@ -39,7 +39,7 @@ async function buildGo(source: string): Promise<Tool> {
   return buildGoModule(folder);
 }
 
-const python = { runtime: 'Python 3.12', build: script(pythonOrmsTool) };
+const python = { runtime: 'Python', build: script(pythonOrmsTool) };
 const go = { runtime: 'Go', build: buildGo };
 const java = { runtime: 'Java', build: buildJavaDatabaseProgram };
 const php = { runtime: 'PHP 8.2', build: script(phpDatabasesTool) };

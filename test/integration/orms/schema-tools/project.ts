@@ -68,9 +68,14 @@ export class Folder implements Disposable {
   }
 
   /** Runs a program with this DATABASE_URL, and resolves with its output. */
-  async run(url: string, { file, args }: { file: string; args: readonly string[] }): Promise<string> {
+  async run(
+    url: string,
+    { file, args }: { file: string; args: readonly string[] },
+    variables: Readonly<Record<string, string>> = {},
+  ): Promise<string> {
     const env = {
       ...process.env,
+      ...variables,
       DATABASE_URL: url,
       NO_COLOR: '1',
       DO_NOT_TRACK: '1',

@@ -39,7 +39,8 @@ class Table(TestCase):
 
 export const django: OpenProject = async (kind) => {
   const [folder, python] = [await Folder.create(ormPackages), await pythonOrmsTool()];
-  const manage = (url: string, ...args: string[]) => folder.run(url, python.program(['manage.py', ...args]));
+  const manage = (url: string, ...args: string[]) =>
+    folder.run(url, python.program(['manage.py', ...args]), python.env);
   folder.write('manage.py', MANAGE);
   folder.write(
     'settings.py',
@@ -106,7 +107,8 @@ with Session(engine) as session:
 
 export const alembic: OpenProject = async (kind, first) => {
   const [folder, python] = [await Folder.create(ormPackages), await pythonOrmsTool()];
-  const run = (url: string, ...args: string[]) => folder.run(url, python.program(['-m', 'alembic', ...args]));
+  const run = (url: string, ...args: string[]) =>
+    folder.run(url, python.program(['-m', 'alembic', ...args]), python.env);
   await run(first, 'init', 'alembic');
   folder.write('models.py', driverFor(kind) + MODELS);
   folder.write('alembic/env.py', alembicEnv('', false));
@@ -114,7 +116,7 @@ export const alembic: OpenProject = async (kind, first) => {
   return {
     folder,
     migrate: (url) => run(url, 'upgrade', 'head'),
-    push: (url) => folder.run(url, python.program(['-c', CREATE_ALL])),
+    push: (url) => folder.run(url, python.program(['-c', CREATE_ALL]), python.env),
     async follow(advice, url) {
       folder.write('models.py', driverFor(kind) + MODELS + pasted(advice, /has no model/));
       // On MySQL, every schema is every database of the server.
@@ -131,6 +133,6 @@ export const alembic: OpenProject = async (kind, first) => {
     async expectNoChange(url) {
       expect(await run(url, 'check')).toContain('No new upgrade operations detected');
     },
-    write: (url) => folder.run(url, python.program(['-c', SQLALCHEMY_WRITE])),
+    write: (url) => folder.run(url, python.program(['-c', SQLALCHEMY_WRITE]), python.env),
   };
 };

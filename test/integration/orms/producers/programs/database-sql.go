@@ -10,14 +10,10 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"uuid"
 
 	_ "github.com/go-sql-driver/mysql"
-	"github.com/google/uuid"
 )
-
-func newID() string {
-	return uuid.Must(uuid.NewV7()).String()
-}
 
 func pay(ctx context.Context, db *sql.DB, orderID int64, payload, headers string) error {
 	// SNIPPET

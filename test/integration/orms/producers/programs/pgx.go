@@ -10,15 +10,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
-
-func newID() string {
-	return uuid.Must(uuid.NewV7()).String()
-}
 
 func pay(ctx context.Context, pool *pgxpool.Pool, orderID int64, payload, headers string) error {
 	// SNIPPET

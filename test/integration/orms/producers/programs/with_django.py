@@ -1,5 +1,6 @@
 import json
 import sys
+import uuid
 
 import django
 import pymysql

@@ -1,5 +1,6 @@
 import json
 import sys
+import uuid
 
 from sqlalchemy import URL, create_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
