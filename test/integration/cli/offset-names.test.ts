@@ -225,6 +225,35 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
     expect([await live.names(), live.handled]).toEqual([names, [1, 2, 3]]);
   });
 
+  test("beside a copy's offset, the remedy for a lost SQL store keeps production's offset and keys", async () => {
+    const { live, disk, offsets } = await environments();
+    const [name] = await live.names();
+    await live.server[Symbol.asyncDispose]();
+    const copy = new Deployment('postgres', await opened(copyOf(disk)), 'shop', offsets);
+    await copy.setup('--reset', '--yes');
+    await copy.delivers(11);
+    const both = await live.names();
+    live.server = await opened(disk);
+    await runSql(live.server.url('shop'), 'drop schema strandline cascade');
+    await live.server.pay('shop', 2);
+    expect((await live.ask(`setup --url ${live.server.url('shop')}`)).code).toBe(1);
+
+    const remedy =
+      /lost for good: .*`strandline offsets list`.*offsets remove.*`strandline verify --repair --failover`/;
+    expect(await live.refusal()).toMatch(remedy);
+    expect((await live.ask('verify --repair --failover --yes')).stderr).toMatch(remedy);
+    const others = (await live.offsets()).filter(({ address }) => address === new URL(copy.url).host);
+    for (const other of others) await live.does(`offsets remove ${other.name} --yes`);
+    await live.ask('verify --repair --failover --yes');
+    await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(await live.refusal())?.[1] ?? ''} --yes`);
+    await live.delivers(3);
+    expect([await live.names(), live.handled]).toEqual([[name], [1, 2, 3]]);
+
+    await copy.server.pay('shop', 12);
+    await copy.delivers(13);
+    expect([await live.names(), [...new Set(copy.handled)]]).toEqual([both, [11, 12, 13]]);
+  });
+
   test("a reset gives a physical copy a name of its own, and keeps production's offset", async () => {
     const { live, disk, offsets } = await environments();
     await live.server[Symbol.asyncDispose]();

@@ -154,7 +154,7 @@ export function lostOrRecreated(
   const hasStore = !hadNoStore(offset);
   const resume = isOnlyOne
     ? DECLARE
-    : advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. Several offsets could be its own, so every row is delivered again, under new idempotency keys. To keep its offset and keys instead, first remove the other environments' offsets (docs/guides/environments.md#copies-of-production).`;
+    : advise`several offsets could be its own, so run ${strandline('offsets', 'list')}. For each other environment on this cluster or on a copy of it, stop the pipeline, and give its offset's name to the command offsets remove. Its next start restores that offset from its own SQL store. Then ${DECLARE}`;
   return doubt(
     'unknown',
     `The SQL store has no record that the pipeline ${name} has run, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, offset.fit)} A first start would skip the undelivered rows.`,
