@@ -1,5 +1,5 @@
 import type { LogRelation, OffsetSeed, Source, StrandlineError } from '@strandline/core';
-import type { PostgresServer } from '@strandline/servers';
+import { freePort, type PostgresServer } from '@strandline/servers';
 import { postgres, type PostgresOptions } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cluster, filler } from '../shared/postgres-cluster.js';
@@ -66,14 +66,15 @@ describe('a failover of Postgres 14 to a standby that is behind', () => {
   let early: OffsetSeed;
   let forked: LogRelation;
 
-  async function prepare(primary: PostgresServer): Promise<void> {
+  async function prepare(primary: PostgresServer, first: string, second: string): Promise<void> {
     for (const app of Object.values(apps)) {
       await app.install(primary, tables.get(app) ?? SERIAL);
       if (app === tenant) {
         await app.sql(`alter publication $name add table "Shop's".events`);
         app.options = { ...app.options, outboxes: [{ ...MAPPING, table: "Shop's.*" }] };
       }
-      await app.startWithRow({ reconnect: { initialDelay: 10, maxDelay: 100 } });
+      const url = app.options.url?.replace(first, `${first},${second}`) ?? '';
+      await app.startWithRow({ url, reconnect: { initialDelay: 10, maxDelay: 100 } });
       await app.stop();
     }
   }
@@ -85,20 +86,21 @@ describe('a failover of Postgres 14 to a standby that is behind', () => {
     });
     const primary = await cluster.start('primary');
     cleanups.push(() => primary[Symbol.asyncDispose]());
-    await prepare(primary);
+    const port = await freePort();
+    const [first, second] = [new URL(primary.url).host, `127.0.0.1:${String(port)}`];
+    await prepare(primary, first, second);
     early = stopped.offset;
     await primary.stop();
     cluster.copyAsStandby('primary', 'standby');
     for (const app of Object.values(apps)) if (app !== idleWithSlot) cluster.removeSlot('standby', app.slot);
-    const standby = await cluster.start('standby');
+    const standby = await cluster.start('standby', {}, port);
     cleanups.push(() => standby[Symbol.asyncDispose]());
     await primary.start();
-    const [first, second] = [new URL(primary.url).host, new URL(standby.url).host];
     for (const app of [running, stopped, recreated]) await app.sql(filler(100), rows(80));
     for (const app of [text, noSequence]) await app.sql(row(2));
     await tenant.sql(rows(7), rows(9, `"Shop's".events`));
     for (const app of Object.values(apps)) {
-      await app.start({ url: app.options.url?.replace(first, `${first},${second}`) ?? '' });
+      await app.start();
       cleanups.push(() => app.stop());
     }
     for (const app of Object.values(apps)) {

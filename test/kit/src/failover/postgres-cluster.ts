@@ -17,12 +17,13 @@ export class Cluster implements Disposable {
     chmodSync(this.#folder, 0o755);
   }
 
-  start(name: string, settings: Record<string, string> = {}): Promise<PostgresServer> {
+  start(name: string, settings: Record<string, string> = {}, port?: number): Promise<PostgresServer> {
     return startPostgres({
       exclusive: true,
       origin: 'local',
       persistTo: this.path(name),
       settings: { ...STOCK, ...settings },
+      ...(port !== undefined && { port }),
       ...(this.#version !== undefined && { version: this.#version }),
     });
   }
