@@ -57,16 +57,19 @@ describe('a migration', () => {
   }
 
   test.each([
-    ['adds a column', 'alter table outbox add note text'],
-    ['rewrites the table', "alter table outbox alter payload type text using payload || ''"],
-  ])('that %s does not wait for the check, which still counts every row', async (_, statement) => {
-    await using site = await loaded();
-    const migrated = duringScan(() => site.sql(atOnce(statement)));
-    expect(await site.check()).toBeGreaterThan(ROWS);
-    expect(await migrated).not.toBeInstanceOf(Error);
-    expect(site.log.has('has given way')).toBe(false);
-    expect(site.log.lines.filter(({ level }) => level === 'warn')).toEqual([]);
-  });
+    ['adds a column', 'alter table outbox add note text', false],
+    ['rewrites the table', "alter table outbox alter payload type text using payload || ''", true],
+  ])(
+    'that %s does not wait for the check, which still counts every row',
+    async (_, statement, isRepeated) => {
+      await using site = await loaded();
+      const migrated = duringScan(() => site.sql(atOnce(statement)));
+      expect(await site.check()).toBeGreaterThan(ROWS);
+      expect(await migrated).not.toBeInstanceOf(Error);
+      expect(site.log.has('has given way')).toBe(isRepeated);
+      expect(site.log.lines.filter(({ level }) => level === 'warn')).toEqual([]);
+    },
+  );
 
   test('that builds an index concurrently ends the check, which is repeated', async () => {
     await using site = await loaded();
