@@ -24,10 +24,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - name: Install Java, Maven and npm
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
+      - name: Install Maven and npm
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends debian-archive-keyring openjdk-17-jdk-headless maven
+          apt-get install --yes --no-install-recommends debian-archive-keyring maven
           npm install --global "$(node --print 'require("./package.json").packageManager')"
       - run: bash .ci/run
 

@@ -44,10 +44,17 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - name: Install Java, Maven and npm
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-go@v5
+        with:
+          go-version: '1.27'
+      - name: Install Maven and npm
         run: |
           apt-get update
-          apt-get install --yes --no-install-recommends debian-archive-keyring openjdk-17-jdk-headless maven
+          apt-get install --yes --no-install-recommends debian-archive-keyring maven
           npm install --global "$(node --print 'require("./package.json").packageManager')"
       - uses: google-github-actions/setup-gcloud@v2
         with:
