@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { DatabaseKind } from '@strandline/test-kit';
-import { Project } from '../../packaging/package/project.js';
+import { Project, root } from '../../packaging/package/project.js';
 import { CONFIG, type StrandlineCommand } from '../../shared/strandline-command.js';
 
 export type Variables = Readonly<Record<string, string>>;
@@ -9,8 +9,9 @@ export type Variables = Readonly<Record<string, string>>;
 /** If an env file has this variable, the inbox's client uses it instead of the pipeline's URL. */
 export const INBOX_URL = 'INBOX_URL';
 
-/** These processes end before optimized code pays off. */
+/** These processes end before optimized code pays off, and a year starts hundreds of them. */
 const COMMAND = `#!/bin/sh
+export NODE_COMPILE_CACHE='${path.join(root, '.cache', 'compiled')}'
 exec '${process.execPath}' --no-opt --single-threaded-gc node_modules/.bin/strandline "$@"
 `;
 
