@@ -124,7 +124,7 @@ class Service implements AsyncDisposable {
       await pool.query('select 1');
       return inbox(pool, (tx, event) => tx.query(effect(event)));
     }
-    const pool = mysql2.createPool(this.poolUrl);
+    const pool = mysql2.createPool({ uri: this.poolUrl, allowPublicKeyRetrieval: true });
     this.#pools.push(pool);
     await pool.query('select 1');
     return inbox(pool, (tx, event) => tx.query(effect(event)));
