@@ -52,7 +52,9 @@ describe('on a broker', () => {
         const result = (await of(pipeline).commit([commit], null)).get(commit.partition);
         return result === 'saved' || result === 'metadata' ? result : 'fenced';
       },
-      set: async (pipeline, commit) => void (await of(pipeline).commit([commit], null)),
+      set: async (pipeline, commit) => {
+        await of(pipeline).commit([commit], null);
+      },
       clear: (pipeline, partition) => of(pipeline).clear(partition),
       close: () => Promise.resolve(),
     };

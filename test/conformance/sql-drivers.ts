@@ -23,7 +23,9 @@ export async function postgresDriver(): Promise<SourceDriver & LogReaderDriver> 
   return {
     ...writerOf(outbox),
     source: (options) => postgres({ ...outboxSource(db, asReader(db.url)), reconnect, ...options }),
-    commitElsewhere: async () => void (await db.pool.query('INSERT INTO elsewhere VALUES (1)')),
+    commitElsewhere: async () => {
+      await db.pool.query('INSERT INTO elsewhere VALUES (1)');
+    },
     // Slot creation waits for every transaction that runs at that moment.
     openingWaits: async () => {
       await db.waitFor(
@@ -53,7 +55,9 @@ export async function mysqlDriver(
   return {
     ...writerOf(outbox),
     source: (options) => mysql({ ...mysqlOutboxSource(outbox.url), reconnect, ...options }),
-    commitElsewhere: async () => void (await db.pool.query('INSERT INTO elsewhere VALUES (1)')),
+    commitElsewhere: async () => {
+      await db.pool.query('INSERT INTO elsewhere VALUES (1)');
+    },
     // Dropping the test's database checks that the other sessions have ended.
     serverResources: async () => {
       const [rows] = await db.pool.query<RowDataPacket[]>(

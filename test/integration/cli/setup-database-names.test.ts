@@ -95,8 +95,10 @@ describe.each([
 
 /** The drivers do not decode every name in a URL. */
 async function runIn(url: string, database: string, statement: string): Promise<void> {
-  if (!url.startsWith('postgres'))
-    return void (await runSql(url, `use ${backquoteName(database)}`, statement));
+  if (!url.startsWith('postgres')) {
+    await runSql(url, `use ${backquoteName(database)}`, statement);
+    return;
+  }
   const { hostname: host, port, username: user, password } = new URL(url);
   const client = new pg.Client({ host, port: Number(port), user, password, database });
   await client.connect();

@@ -18,7 +18,9 @@ let stage: FailoverStage;
 
 async function deploy(server: Pick<MysqlServer, 'url'>): Promise<() => Promise<void>> {
   stage = await FailoverStage.start(server, {
-    prepare: async ({ project }) => void (await project.succeed('bookmark', 'create', 'first')),
+    prepare: async ({ project }) => {
+      await project.succeed('bookmark', 'create', 'first');
+    },
   });
   return () => stage[Symbol.asyncDispose]();
 }

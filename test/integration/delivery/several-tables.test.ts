@@ -226,7 +226,9 @@ describe.each(['mysql', 'mariadb'] as const)('tenants on %s', (kind) => {
   test('get a SQL store although the URL names no database', async () => {
     await using stage = await TenantStage.create(kind);
     await using _ = {
-      [Symbol.asyncDispose]: async () => void (await stage.sql('drop database if exists strandline_')),
+      [Symbol.asyncDispose]: async () => {
+        await stage.sql('drop database if exists strandline_');
+      },
     };
     await stage.addTenants('a');
     await using pipeline = await stage.start({ url: stage.database.url.replace(/\/[^/]+$/, '/') });

@@ -206,7 +206,7 @@ describe('a relay to Kafka', () => {
         );
         await relay(
           event('42', '2', {
-            payloadText: null as never,
+            payloadText: null,
             type: null,
             columns: { aggregatetype: topic.at(-1) ?? '' },
           }),

@@ -43,7 +43,9 @@ async function mysqlServers(): Promise<Servers> {
   return {
     all,
     catchUp: async (index) => replicas[index - 1]?.catchUp(),
-    detach: async (index) => void (await runSql(all[index]?.url ?? '', 'stop replica')),
+    detach: async (index) => {
+      await runSql(all[index]?.url ?? '', 'stop replica');
+    },
     promote: async (index) => replicas[index - 1]?.promote(),
     async [Symbol.asyncDispose]() {
       await Promise.all(all.map((server) => server[Symbol.asyncDispose]()));

@@ -226,7 +226,12 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
     ];
     for (const change of changes) {
       await expect(
-        pipeline.erase({ key: ANN, review: async () => void (await change()) }),
+        pipeline.erase({
+          key: ANN,
+          review: async () => {
+            await change();
+          },
+        }),
       ).rejects.toMatchObject({ code: 'PLAN_CHANGED' });
       await shop.db.run(`update outbox set k = '${ANN}' where id = 1`);
     }

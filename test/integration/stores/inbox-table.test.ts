@@ -114,7 +114,9 @@ describe.each(databaseKinds)('%s: the table of an inbox', (kind) => {
     async function addTenant(db: InboxDatabase): Promise<{ enter: string; name: string } & AsyncDisposable> {
       const name = `${new URL(db.url).pathname.slice(1)}_t`;
       await db.run(`CREATE SCHEMA ${name}`);
-      const drop = async (): Promise<void> => void (db.isPostgres || (await db.run(`DROP SCHEMA ${name}`)));
+      const drop = async (): Promise<void> => {
+        if (!db.isPostgres) await db.run(`DROP SCHEMA ${name}`);
+      };
       return {
         name,
         enter: db.isPostgres ? `SET search_path TO ${name}` : `USE ${name}`,

@@ -72,7 +72,9 @@ describe.each(releases('postgres-environments'))('environments of release %s', (
         const golden = await restore(await database(kind), running);
         const { db } = golden;
         await db.run('create database staging');
-        onTestFinished(async () => void (await db.run('drop database staging')));
+        onTestFinished(async () => {
+          await db.run('drop database staging');
+        });
         await db.run(OUTBOX_DDL.replace('outbox', 'staging.outbox'));
         await using staging = definePipeline({
           name: PIPELINE,

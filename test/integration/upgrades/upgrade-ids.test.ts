@@ -90,7 +90,10 @@ describe.each(releases('postgres-ids'))('ids of release %s', (release) => {
     test("its ORM inbox's table is found, and a half applied event stays reported", async () => {
       const golden = await restored(kind, ormInbox);
       const { db } = golden;
-      if (kind !== 'postgres') onTestFinished(async () => void (await db.run(`drop schema ${db.ownSchema}`)));
+      if (kind !== 'postgres')
+        onTestFinished(async () => {
+          await db.run(`drop schema ${db.ownSchema}`);
+        });
       for (const statement of ormInbox.inboxDump) await db.run(statement);
       await expectWhole(golden, ormInbox);
       const effects: string[] = [];

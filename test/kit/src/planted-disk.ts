@@ -32,7 +32,7 @@ export class PlantedDisk {
         await write(data, options);
         return;
       }
-      const text = String(data);
+      const text = data as string;
       await write(text.slice(0, text.length / 2), options);
       throw Object.assign(new Error('ENOSPC: no space left on device, write'), {
         code: 'ENOSPC',

@@ -57,7 +57,9 @@ async function inContainer(): Promise<LocalBroker & { readonly handle: ServerHan
     command: ['gcloud', 'beta', 'emulators', 'pubsub', 'start', '--host-port=0.0.0.0:8085'],
   });
   const url = `http://${container.host}:${String(container.port)}`;
-  const handle = new ServerHandle('PubSub', container, async () => void (await (await fetch(url)).text()));
+  const handle = new ServerHandle('PubSub', container, async () => {
+    await (await fetch(url)).text();
+  });
   return {
     url,
     handle,

@@ -136,7 +136,7 @@ function unstarted(name: string, start: string): MistakeFinding {
 
 /** Under Jest, the errors of Node's own modules are no instances of `Error`. */
 function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value);
+  return value instanceof Error || Error.isError(value);
 }
 
 /** Only `inspect` tells the state of a promise at once. An ORM's lazy query is no native one, and has not begun. */

@@ -73,7 +73,10 @@ export class CommandGuard implements IdentityCheck {
       const { environment } = this.#config;
       // After a stop, the command itself reports that its stores are closed.
       if (environment === undefined || this.#context.signal.aborted) return;
-      if (effect === 'read') return void (await within(PATIENCE, this.#warn()));
+      if (effect === 'read') {
+        await within(PATIENCE, this.#warn());
+        return;
+      }
       const standing = await environment.look().catch(async (error: unknown) => {
         const isSourceDown = isRetryable(error) && /^(PG|MYSQL)_/.test((error as StrandlineError).code);
         if (isSourceDown && (effect === 'stop' || (await environment.hasKnownAddress()))) return null;

@@ -27,6 +27,8 @@ function storeOf(
   const own = database.store('own');
   return overlay(given, {
     ...(own.state && { state: own.state.bind(own) }),
-    close: async () => void (await Promise.all([given.close(), own.close()])),
+    close: async () => {
+      await Promise.all([given.close(), own.close()]);
+    },
   });
 }

@@ -48,6 +48,7 @@ export function withinTrace(fields: TraceFields | null, call: () => unknown): un
     spanId,
     traceFlags: Number.parseInt(flags, 16),
     isRemote: true,
+    // oxlint-disable-next-line typescript/no-deprecated -- its successor is in the SDK, and only the API is a dependency
     ...(fields.tracestate === null ? {} : { traceState: api.createTraceState(fields.tracestate) }),
   };
   return api.context.with(api.trace.setSpanContext(api.ROOT_CONTEXT, span), call);

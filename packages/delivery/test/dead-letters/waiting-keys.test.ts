@@ -65,7 +65,10 @@ class Shop {
       handle: async (input: OutboxEvent | OutboxEvent[], ctx: HandlerContext) => {
         const events = [input].flat();
         const [first] = events;
-        if (first?.key !== 'slow') return void (first && (await this.others(first, ctx)));
+        if (first?.key !== 'slow') {
+          if (first) await this.others(first, ctx);
+          return;
+        }
         this.calls.push({ id: first.id, attempt: ctx.attempt, at: Date.now() });
         await this.behave(first, ctx);
         this.handled.push(...events.map(({ id }) => id));

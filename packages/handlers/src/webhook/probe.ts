@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { connect, isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { connect as connectTls, TLSSocket } from 'node:tls';
 import { publicLookup } from './connector.js';
 import type { ValidOptions } from './options.js';
 import { isPrivateAddress } from './private-address.js';
@@ -87,7 +87,7 @@ async function connectOnce(
   const socket = isTls ? connectTls({ ...servername, ...target, ...tls, socket: tunnel }) : connect(target);
   try {
     await untilOpen(socket, isTls ? 'secureConnect' : 'connect', connectTimeout, signal);
-    return isTls ? Date.parse((socket as TLSSocket).getPeerCertificate().valid_to) - Date.now() : null;
+    return socket instanceof TLSSocket ? Date.parse(socket.getPeerCertificate().valid_to) - Date.now() : null;
   } finally {
     socket.on('error', () => undefined).destroy();
   }

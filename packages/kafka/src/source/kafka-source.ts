@@ -126,7 +126,7 @@ export class KafkaSource implements PartitionedSource, TopicContext, PartitionCo
     const giveUpAt = performance.now() + REBALANCED_WITHIN;
     for (;;) {
       const { member } = this;
-      if (member === null || !member.has(commit.partition)) return 'fenced';
+      if (member?.has(commit.partition) !== true) return 'fenced';
       const read = this.#marks.get(commit.partition);
       const metadata = read
         ? withMark(commit.metadata, read.mark.furthest, read.replacedAt)

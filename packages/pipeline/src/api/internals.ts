@@ -44,5 +44,6 @@ export interface PipelineInternals {
 
 /** Undefined for anything but the result of `definePipeline`. */
 export function internalsOf(pipeline: Pipeline): PipelineInternals | undefined {
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- the rule overlooks that a member with a symbol as its key is optional
   return (pipeline as { [INTERNALS]?(): PipelineInternals | undefined } | null | undefined)?.[INTERNALS]?.();
 }

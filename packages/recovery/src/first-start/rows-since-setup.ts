@@ -81,7 +81,8 @@ export async function checkRowsSinceSetup(
   const join = new IdJoin();
   try {
     await findRows(context, join, line, await existingSlot(context));
-    for await (const page of plannedRows(context, join)) void page;
+    const pages = plannedRows(context, join);
+    while ((await pages.next()).done !== true);
   } finally {
     await Promise.all([join.close(), context.outbox.close()]);
   }

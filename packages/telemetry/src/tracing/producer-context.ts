@@ -16,6 +16,7 @@ export function producerOf(event: OutboxEvent): SpanContext | null {
     spanId,
     traceFlags: Number.parseInt(flags, 16) & 1,
     isRemote: true,
+    // oxlint-disable-next-line typescript/no-deprecated -- its successor is in the SDK, and only the API is a dependency
     ...(state === null ? {} : { traceState: createTraceState(state) }),
   };
   return isSpanContextValid(context) ? context : null;

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { FaultError } from '../readers/check.js';
 import type { Order, Report } from './jobs.js';
 
@@ -54,7 +53,7 @@ function errorText(error: unknown): string {
 // The parent is gone: nobody waits for a result.
 process.on('disconnect', () => process.exit(1));
 
-const [order] = (await once(process, 'message')) as [Order];
+const order = await new Promise<Order>((resolve) => process.once('message', resolve));
 try {
   await tell({ kind: 'result', result: await carryOut(order) });
 } catch (error) {

@@ -115,6 +115,7 @@ const CLIENTS: Readonly<Record<BrokerLane['factory'], (options: Options) => Prom
     };
   },
   async relayPubsub({ topic: name, endpoint }) {
+    // oxlint-disable-next-line typescript/no-deprecated -- only the option keyFilename is deprecated
     const pubsub = new (await import('@google-cloud/pubsub')).PubSub({
       projectId: 'test',
       apiEndpoint: endpoint,

@@ -126,8 +126,12 @@ export class SqsBroker extends AwsBroker {
       options: (url = this.server.url) => ({ ...AWS_LOGIN, queueUrl: at(url) }),
       init: (url) => ({ flags: ['--sqs', at(url)], env: { ...ENVIRONMENT, AWS_ENDPOINT_URL: url } }),
       receive: this.consumer(QueueUrl),
-      create: async () => void (await this.createQueue(name)),
-      remove: async () => void (await this.sqs.deleteQueue({ QueueUrl })),
+      create: async () => {
+        await this.createQueue(name);
+      },
+      remove: async () => {
+        await this.sqs.deleteQueue({ QueueUrl });
+      },
     };
   }
 }
@@ -164,8 +168,12 @@ export class SnsBroker extends AwsBroker {
       options: (endpoint = this.server.url) => ({ ...AWS_LOGIN, endpoint, topicArn }),
       init: (url) => ({ flags: ['--sns', topicArn], env: { ...ENVIRONMENT, AWS_ENDPOINT_URL: url } }),
       receive: this.consumer(queueUrl),
-      create: async () => void (await create()),
-      remove: async () => void (await this.sns.deleteTopic({ TopicArn: topicArn })),
+      create: async () => {
+        await create();
+      },
+      remove: async () => {
+        await this.sns.deleteTopic({ TopicArn: topicArn });
+      },
     };
   }
 

@@ -36,15 +36,18 @@ export class NatsBroker implements TestBroker {
   async destination(): Promise<Destination> {
     const name = uniqueName();
     const subject = `${name}.\${key}`;
-    const create = async (): Promise<void> =>
-      void (await this.withManager(({ streams }) => streams.add({ name, subjects: [`${name}.*`] })));
+    const create = async (): Promise<void> => {
+      await this.withManager(({ streams }) => streams.add({ name, subjects: [`${name}.*`] }));
+    };
     await create();
     return {
       options: (url = this.server.url) => ({ url, subject }),
       init: (url) => ({ flags: ['--nats', url, '--subject', subject], env: {} }),
       receive: this.#consumer(name),
       create,
-      remove: async () => void (await this.withManager(({ streams }) => streams.delete(name))),
+      remove: async () => {
+        await this.withManager(({ streams }) => streams.delete(name));
+      },
     };
   }
 
@@ -55,8 +58,9 @@ export class NatsBroker implements TestBroker {
     return {
       relay: relayNats({ client, url: this.server.url, subject: `${name}.\${type}.\${key}` }),
       receive: this.#consumer(name),
-      accept: async () =>
-        void (await this.withManager(({ streams }) => streams.update(name, { subjects: [`${name}.>`] }))),
+      accept: async () => {
+        await this.withManager(({ streams }) => streams.update(name, { subjects: [`${name}.>`] }));
+      },
     };
   }
 

@@ -88,6 +88,7 @@ export class PubsubBroker implements TestBroker {
     return {
       relay: relayPubsub({
         ...(destination.options() as { topic: string }),
+        // oxlint-disable-next-line typescript/no-deprecated -- only the option keyFilename is deprecated
         client: { PubSub, v1: { PublisherClient } },
       }),
       receive: () => destination.receive(),

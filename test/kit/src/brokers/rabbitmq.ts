@@ -52,7 +52,9 @@ export class RabbitmqBroker implements TestBroker {
       init: (url) => ({ flags: ['--rabbitmq', url, '--exchange', exchange], env: {} }),
       receive: this.consumer(queues),
       create,
-      remove: async () => void (await this.withChannel((channel) => channel.deleteExchange(exchange))),
+      remove: async () => {
+        await this.withChannel((channel) => channel.deleteExchange(exchange));
+      },
     };
   }
 

@@ -135,6 +135,7 @@ export function defaultsOf(request: unknown): SourceDefaults | undefined {
 }
 
 export function runningServerOf(server: unknown): Promise<string> | undefined {
+  // oxlint-disable-next-line typescript/no-unnecessary-condition -- the rule overlooks that a member with a symbol as its key is optional
   return (server as { [SOURCE_SERVER]?(): Promise<string> } | undefined)?.[SOURCE_SERVER]?.();
 }
 

@@ -24,7 +24,10 @@ export function beforeCall(owner: object, name: PropertyKey, listener: CallListe
   const wasOwn = Object.hasOwn(owner, name);
   const { listeners, unwrap } = wrappers.get(original) ?? {
     listeners: new Set<CallListener>(),
-    unwrap: () => void (wasOwn ? Reflect.set(owner, name, original) : Reflect.deleteProperty(owner, name)),
+    unwrap: () => {
+      if (wasOwn) Reflect.set(owner, name, original);
+      else Reflect.deleteProperty(owner, name);
+    },
   };
   function wrapper(this: unknown, ...args: unknown[]): unknown {
     const observers: ((result: unknown) => void)[] = [];

@@ -36,6 +36,7 @@ export class PubsubConnection implements Connection {
     }
   }
 
+  // oxlint-disable-next-line typescript/no-deprecated -- only the option keyFilename is deprecated
   private constructor({ PubSub, v1 }: typeof Google, options: ValidOptions) {
     const { topic, endpoint, connection } = options;
     // It opens nothing, and applies the library's rules for endpoints and emulators.
@@ -53,8 +54,8 @@ export class PubsubConnection implements Connection {
     this.host = settings.servicePath ?? 'pubsub.googleapis.com';
     this.isEmulator = isEmulator;
     this.#options = options;
-    this.#publisher = new v1.PublisherClient(config as never);
-    this.#createSubscriber = () => new v1.SubscriberClient(config as never);
+    this.#publisher = new v1.PublisherClient(config);
+    this.#createSubscriber = () => new v1.SubscriberClient(config);
   }
 
   send(message: Message): Promise<void> {

@@ -63,7 +63,7 @@ export function refuseNewerNote(text: string | null, partition: number): void {
 
 /** Returns null if the text is not a valid note. */
 export function readNote(text: string | null, partition: number, watermark: number): CommitNote | null {
-  if (text === null || !text.startsWith(PREFIX)) return null;
+  if (text?.startsWith(PREFIX) !== true) return null;
   const [epoch, revision, savedAt, ranges, ...more] = text
     .slice(PREFIX.length)
     .replace(READ_MARK, '')
@@ -104,7 +104,7 @@ export function withMark(
  * so clock skew does not matter. The epoch cannot serve for this, because an unfinished claim raises it too.
  */
 export function markIn(note: string | null, replacedAt: number | null): EpochEnd | null {
-  if (note === null || !note.startsWith(PREFIX)) return null;
+  if (note?.startsWith(PREFIX) !== true) return null;
   const [, leaderEpoch, end, after] = READ_MARK.exec(note) ?? [];
   if (replacedAt !== null && numberOf(after) !== replacedAt) return null;
   const mark = { leaderEpoch: numberOf(leaderEpoch), end: numberOf(end) };

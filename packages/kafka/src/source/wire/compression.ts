@@ -16,7 +16,7 @@ const BLOCKS_HEAD = BLOCKS.length + 8;
  */
 export function decompress(compression: number, data: Buffer, position: Position): Buffer {
   const algorithm = compressionsAlgorithmsByBitmask[String(compression)];
-  if (algorithm === undefined || !algorithm.available) {
+  if (algorithm?.available !== true) {
     throw new KafkaSourceError(
       'KAFKA_BATCH',
       `A record batch uses the unsupported compression type ${String(compression)}.`,
