@@ -239,11 +239,14 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
     expect((await live.ask(`setup --url ${live.server.url('shop')}`)).code).toBe(1);
 
     const remedy =
-      /lost for good: .*`strandline offsets list`.*offsets remove.*`strandline verify --repair --failover`/;
-    expect(await live.refusal()).toMatch(remedy);
+      /lost for good: .*several offsets.*offsets remove.*`strandline verify --repair --failover`/;
+    const refusal = await live.refusal();
+    expect(refusal).toMatch(remedy);
     expect((await live.ask('verify --repair --failover --yes')).stderr).toMatch(remedy);
-    const others = (await live.offsets()).filter(({ address }) => address === new URL(copy.url).host);
-    for (const other of others) await live.does(`offsets remove ${other.name} --yes`);
+    const other = new RegExp(`(?:own:|,) (\\S+) for the database shop at ${new URL(copy.url).host}`).exec(
+      refusal,
+    );
+    await live.does(`offsets remove ${other?.[1] ?? ''} --yes`);
     await live.ask('verify --repair --failover --yes');
     await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(await live.refusal())?.[1] ?? ''} --yes`);
     await live.delivers(3);

@@ -169,7 +169,7 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   const unexplained = own.filter(
     ({ fit, savedAt }) => fit === 'other server' || savedAt < (record.checkedAt ?? Infinity),
   );
-  const [candidate, second] = unexplained.filter(
+  const [candidate, ...rivals] = unexplained.filter(
     ({ fit, identity }) =>
       fit === 'other server' ||
       (fit === 'other cluster' && records.canStore && recordsOf(identity).ownerAddress === here.address) ||
@@ -179,10 +179,10 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
     return {
       ...isNew,
       // Of two, one may be that of a copy which was reset.
-      ...(second === undefined && { candidate }),
+      ...(rivals.length === 0 && { candidate }),
       // Without id lists the offset's name has no random part, so a reset would find the candidate under it.
       isElsewhere: !records.canStore,
-      doubt: ask.lostOrRecreated(around, here, candidate, second === undefined),
+      doubt: ask.lostOrRecreated(around, here, candidate, rivals),
     };
   if (!records.canStore) return isNew;
   // A pipeline without a SQL store has lost its offset.

@@ -143,18 +143,22 @@ export function hadNoStore({ scope, identity }: FoundOffset): boolean {
   return scope === PLAIN && recordsOf(identity).checkpoint === undefined;
 }
 
-/** @param isOnlyOne no other offset could be this database's, so a declared failover may continue from this one */
+/** @param rivals other offsets that could be this database's. A declared failover continues from this one only if there is none. */
 export function lostOrRecreated(
   around: Surroundings,
   here: Here,
   offset: FoundOffset & { readonly fit: Fit },
-  isOnlyOne: boolean,
+  rivals: readonly FoundOffset[],
 ): Doubt {
   const { name, offsets } = around;
   const hasStore = !hadNoStore(offset);
-  const resume = isOnlyOne
-    ? DECLARE
-    : advise`several offsets could be its own, so run ${strandline('offsets', 'list')}. For each other environment on this cluster or on a copy of it, stop the pipeline, and give its offset's name to the command offsets remove. Its next start restores that offset from its own SQL store. Then ${DECLARE}`;
+  const listed = [offset, ...rivals].map(
+    (one) => `${joinName(name, one.scope)} for ${placeText(placeOf(one))}`,
+  );
+  const resume =
+    rivals.length === 0
+      ? DECLARE
+      : advise`several offsets could be its own: ${listed.join(', ')}. Give the name of each other one to the command offsets remove. If its environment still exists, first stop the pipeline there, and save the output of offsets export. Its next start restores the offset from its SQL store, or without one offsets import does. Then ${DECLARE}`;
   return doubt(
     'unknown',
     `The SQL store has no record that the pipeline ${name} has run, but ${offsets.name} has the offset ${joinName(name, offset.scope)} for ${placeText(placeOf(offset))}. ${hereText(here, offset.fit)} A first start would skip the undelivered rows.`,
