@@ -32,11 +32,13 @@ export class CallOrigin {
   }
 
   run<T>(call: () => T): T {
-    return this.#start === null ? inOwnContext(call) : this.#start.runInAsyncScope(call);
+    return this.#start === null
+      ? inOwnContext(call)
+      : this.#start.runInAsyncScope(inOwnContext<T>, null, call);
   }
 }
 
-/** Makes a call in the current context, and restores that afterwards, so that the next call does not see this one's `enterWith`. */
+/** Makes a call in a copy of the current context. With `--no-async-context-frame`, `enterWith` writes to the resource, so each call needs its own. */
 export function inOwnContext<T>(call: () => T): T {
   return new AsyncResource(RESOURCE).runInAsyncScope(call);
 }
