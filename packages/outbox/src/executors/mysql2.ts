@@ -18,8 +18,8 @@ export interface Mysql2CallbackConnection {
 type Done = (error: Error | null, result: unknown) => void;
 
 /**
- * Wraps a `mysql2/promise` connection. Parameters are bound with `execute`, because `query` escapes them with
- * backslashes, which is unsafe under the SQL mode NO_BACKSLASH_ESCAPES.
+ * Wraps a `mysql2/promise` connection. Parameters are bound with `execute`, because `query` of older mysql2 releases
+ * escapes them with backslashes, which is unsafe under the SQL mode NO_BACKSLASH_ESCAPES.
  *
  * @param connection the connection that began the transaction, not the pool.
  */

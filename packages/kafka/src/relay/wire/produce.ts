@@ -10,7 +10,7 @@ export type BatchesByTopic = ReadonlyMap<string, ReadonlyMap<number, Buffer>>;
 const ALL = -1;
 const KEY = 0;
 /**
- * The newest version whose response has no tagged fields, which the library misreads. From version 10, a former leader
+ * The newest version whose response has no tagged fields. From version 10, a former leader
  * uses them to name the new leader.
  */
 const VERSION = 9;

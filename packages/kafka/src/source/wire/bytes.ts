@@ -1,7 +1,4 @@
-/**
- * Reads the primitive types of Kafka's protocol and record format. The library's reader mistakes the number of tagged
- * fields for their length, and misreads everything after them.
- */
+/** Reads the primitive types of Kafka's protocol and record format. */
 export class Bytes {
   constructor(
     readonly buffer: Buffer,
