@@ -23,7 +23,8 @@ export type PipelineDefinition =
   | InlineBatchOptions
   | InlineThreadedOptions
   | InlineLoadingOptions
-  | ((AnyPipelineOptions | LoadingOptions) & Named);
+  | (AnyPipelineOptions & Named<OneKey>)
+  | (LoadingOptions & Named<OtherKey>);
 
 type LoadingOptions = (LoadingPipelineOptions & { readonly batch?: undefined }) | BatchLoadingOptions;
 
@@ -31,10 +32,15 @@ interface BatchLoadingOptions extends LoadingPipelineOptions<BatchHandler<BatchC
   readonly batch: BatchPipelineOptions['batch'];
 }
 
-interface Named {
-  readonly name: string;
-  /** Every object inherits it. TypeScript 7.1 rules out a member only if that declares the property. */
-  valueOf(): unknown;
+/** TypeScript 7.1 rules out a member only if that declares `valueOf`. */
+type Named<Key extends OneKey | OtherKey> = Record<Key, () => unknown> & { readonly name: string };
+
+// Two enums have no common value, so `valueOf` is not among the union's keys, and so not in a program's `Omit<…>` of it.
+declare enum OneKey {
+  ValueOf = 'valueOf',
+}
+declare enum OtherKey {
+  ValueOf = 'valueOf',
 }
 
 // `batch` and `threads` are repeated because properties narrow in their order, and inherited ones come last.
