@@ -15,9 +15,12 @@ const BY_CONDITION = 'A condition in the test file excludes them on this databas
 /** @param others the failures outside the tests */
 export function resultOf(module: TestModule, job: Job | undefined, others: readonly Failure[]): FileResult {
   // vitest reports the tests that a filter excludes as skipped.
-  const filter = job === undefined ? module.project.vitest.config.testNamePattern : job.testNames;
+  const isSelected = (test: TestCase): boolean =>
+    job === undefined
+      ? (module.project.vitest.config.testNamePattern?.test(test.fullName) ?? true)
+      : new RegExp(job.testNames ?? '').test(nameOf(test));
   const tests = (state: 'passed' | 'failed' | 'skipped'): TestCase[] =>
-    [...module.children.allTests(state)].filter((test) => new RegExp(filter ?? '').test(nameOf(test)));
+    [...module.children.allTests(state)].filter(isSelected);
   const failures = [...tests('failed').flatMap((test) => failuresOf(test).slice(0, 1)), ...others];
   const skips: Record<string, number> = {};
   for (const reason of tests('skipped').map(skipReason)) skips[reason] = (skips[reason] ?? 0) + 1;
@@ -56,7 +59,7 @@ export function missingCases(module: TestModule, job: Job | undefined): Failure[
     }));
 }
 
-/** The name as `-t` matches it. */
+/** The name as selection.ts has it. */
 function nameOf({ name, parent }: TestCase | TestSuite): string {
   return parent.type === 'module' ? name : `${nameOf(parent)} ${name}`;
 }

@@ -20,8 +20,9 @@ export class LongestFirst extends BaseSequencer {
       const file = path.relative(this.ctx.config.root, moduleId);
       const job = jobs.find((each) => each.file === file);
       // vitest's command line has one filter for all files, and only a sequencer is given each file's own.
-      if (job !== undefined)
-        Object.assign(specification, { testNamePattern: new RegExp(job.testNames ?? '') });
+      // vitest joins the names of a test and its suites with ` > `, and selection.ts with a space.
+      const pattern = new RegExp(job?.testNames?.replaceAll(' ', ' (?:> )?') ?? '');
+      if (job !== undefined) Object.assign(specification, { testNamePattern: pattern });
       const size = specifications.filter((other) => other.project === project).length;
       return { specification, size, project: project.name, rank: rankOf(file, times, job?.share) };
     });
