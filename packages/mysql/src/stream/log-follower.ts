@@ -82,6 +82,8 @@ export class LogFollower {
           if (this.#isClosed()) return;
           await this.reconnector.run(error, async () => {
             await this.#request.confirm?.();
+            // A stream that was closed meanwhile has released its lock, which ends the wait without a confirmation.
+            this.#closing.signal.throwIfAborted();
             return this.#connect();
           });
         }
