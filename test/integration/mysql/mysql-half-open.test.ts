@@ -1,5 +1,6 @@
 import { TcpProxy, testDatabase, type TestMysqlDatabase } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
+import { definedPipelines } from '../../../packages/delivery/src/environment/defined.js';
 import { outboxDatabase } from '../shared/mysql-database.js';
 import {
   bothKinds,
@@ -41,6 +42,8 @@ class Victim implements AsyncDisposable {
     const proxy = await TcpProxy.startPlain(db.url);
     proxy.freezeLater(death);
     const name = `dies-${String(death.connection)}-${String(death.chunks)}`;
+    // It stays in the config when it has stopped, so the next one is a further consumer and no rename.
+    definedPipelines().add({ name });
     const outcome = await Follower.start(proxy.url, { name, ...deadline, ...options }).catch(
       (error: unknown) => error as Error,
     );

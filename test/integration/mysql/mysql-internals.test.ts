@@ -11,6 +11,7 @@ import {
 import ZongJi from '@vlasky/zongji';
 import { definePipeline, memoryOffsets, mysql } from 'strandline';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { definedPipelines } from '../../../packages/delivery/src/environment/defined.js';
 
 type Fields = Record<string, unknown>;
 type Change = (object: Fields) => void;
@@ -108,8 +109,11 @@ const CHANGES = FIELDS.flatMap(([owner, within, fields]) =>
 );
 
 function pipelineOf(events: OutboxEvent[], log: TestLog) {
+  const name = uniqueName();
+  // It stays in the config when it has stopped, so the next one is a further consumer and no rename.
+  definedPipelines().add({ name });
   return definePipeline({
-    name: uniqueName(),
+    name,
     source: mysql({
       url: asReader(db.url),
       serverId: db.serverId(),

@@ -35,12 +35,14 @@ export class Paths implements AsyncDisposable {
 
   /** Leaves one pipeline running, and for `backlog` and `replayOfLog` another one stopped at the end of the log. */
   async begin({ backlog = true } = {}): Promise<void> {
+    this.#live = this.#define('live');
     if (backlog) {
       const stopped = this.#define('stopped').pipeline;
       await stopped.start();
       await stopped.stop();
+      // A pipeline that has run and is not defined could be the other one's former name.
+      this.#define('stopped');
     }
-    this.#live = this.#define('live');
     await this.#live.pipeline.start();
   }
 
