@@ -124,7 +124,7 @@ function run<Options extends RebuildCommandOptions>(
   ) => Promise<ReplayOutcome>,
 ): Promise<void> {
   const confirms = options.dryRun === true ? undefined : `A ${name}`;
-  return runner.run(options, { confirms }, async ({ streams }, [pipeline]) => {
+  return runner.run(options, { confirms, checksEnvironment: true }, async ({ streams }, [pipeline]) => {
     const outcome = await action(
       pipeline,
       { ...options, dotenv: currentInvocation().dotenv },

@@ -53,7 +53,7 @@ export function addVerify(program: Command, runner: CommandRunner): void {
     )
     .addHelpText('after', HELP)
     .action((options: VerifyCommandOptions) =>
-      runner.run(options, {}, ({ streams }, [pipeline]) =>
+      runner.run(options, { checksEnvironment: true }, ({ streams }, [pipeline]) =>
         verify(pipeline, options, streams, untilStopped()),
       ),
     );
