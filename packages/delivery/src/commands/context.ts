@@ -32,7 +32,7 @@ export interface IdentityCheck {
   /** For replacing the offset, which is also how a pipeline follows a source that has moved. */
   checkReplacement(force: boolean): Promise<void>;
   /** The part of `check` that compares the database with the environment's record. For `read` it only warns. */
-  checkEnvironment(effect: Effect): Promise<void>;
+  checkEnvironment(effect: Effect, operation?: AbortSignal): Promise<void>;
 }
 
 /** A session can be changed only through its controls and interventions. */

@@ -2,6 +2,7 @@ import {
   advise,
   MOVED_HERE,
   question,
+  SOURCE_OPERATION,
   strandline,
   StrandlineError,
   warning,
@@ -35,12 +36,18 @@ export class CommandGuard implements IdentityCheck {
   }
 
   async check(effect: 'stop' | 'change' = 'change'): Promise<void> {
-    await this.checkEnvironment(effect);
-    await this.#unlessOwner(async () => {
-      const found = await this.#compare(effect === 'stop');
-      const ifMoved = advise`run ${strandline('doctor')}, which says how to move the offset.`;
-      if (found !== null) throw this.#foreign(found, ifMoved);
-    });
+    // Both checks ask one server, with one login.
+    const ended = new AbortController();
+    try {
+      await this.checkEnvironment(effect, ended.signal);
+      await this.#unlessOwner(async () => {
+        const found = await this.#compare(effect === 'stop', ended.signal);
+        const ifMoved = advise`run ${strandline('doctor')}, which says how to move the offset.`;
+        if (found !== null) throw this.#foreign(found, ifMoved);
+      });
+    } finally {
+      ended.abort();
+    }
   }
 
   checkReplacement(force: boolean): Promise<void> {
@@ -68,7 +75,7 @@ export class CommandGuard implements IdentityCheck {
     });
   }
 
-  checkEnvironment(effect: Effect): Promise<void> {
+  checkEnvironment(effect: Effect, operation?: AbortSignal): Promise<void> {
     return this.#unlessOwner(async () => {
       const { environment } = this.#config;
       // After a stop, the command itself reports that its stores are closed.
@@ -77,7 +84,7 @@ export class CommandGuard implements IdentityCheck {
         await within(PATIENCE, this.#warn());
         return;
       }
-      const standing = await environment.look().catch(async (error: unknown) => {
+      const standing = await environment.look(operation).catch(async (error: unknown) => {
         const isSourceDown = isRetryable(error) && /^(PG|MYSQL)_/.test((error as StrandlineError).code);
         if (isSourceDown && (effect === 'stop' || (await environment.hasKnownAddress()))) return null;
         // The tables are about to be made usable.
@@ -110,7 +117,10 @@ export class CommandGuard implements IdentityCheck {
    *
    * @param isUrgent it also works if only this config cannot reach the source
    */
-  async #compare(isUrgent: boolean): Promise<(IdentityMismatch & { readonly saved: Offset }) | null> {
+  async #compare(
+    isUrgent: boolean,
+    operation?: AbortSignal,
+  ): Promise<(IdentityMismatch & { readonly saved: Offset }) | null> {
     const [{ name: pipeline, source, partitioned, offsets, deadLetters }, { signal, log }] = [
       this.#config,
       this.#context,
@@ -125,7 +135,7 @@ export class CommandGuard implements IdentityCheck {
       return null;
     });
     if (saved === null) return null;
-    const request = { pipeline, saved, signal, log };
+    const request = { pipeline, saved, signal, log, [SOURCE_OPERATION]: operation };
     try {
       const mismatch = await first.compareIdentity({ ...request, connect: true });
       return mismatch && { ...mismatch, saved };

@@ -11,8 +11,8 @@ export interface Environment {
   readonly sharedOffsets: OffsetStore;
   /** The steps that give a copy progress of its own. They begin in lower case. */
   readonly separating: Remedy;
-  /** Changes nothing. */
-  look(): Promise<Standing>;
+  /** Changes nothing. Given the signal of an operation, it asks the server to which that is pinned. */
+  look(operation?: AbortSignal): Promise<Standing>;
   /** For a command while the source is down: whether the config has an address through which the pipeline runs. */
   hasKnownAddress(): Promise<boolean>;
   /** Before a process writes even its status report. It throws only a question, and leaves any failure to `enter`. */

@@ -1,4 +1,10 @@
-import { StrandlineError, type OffsetStore, type Remedy, type SourceIdentity } from '@strandline/core';
+import {
+  SOURCE_OPERATION,
+  StrandlineError,
+  type OffsetStore,
+  type Remedy,
+  type SourceIdentity,
+} from '@strandline/core';
 import { bringStoreAlong } from '../checkpoint/lost-store.js';
 import type { Environment, EnvironmentIdentity, Standing } from '../config/environment-port.js';
 import { isFenced } from '../support/fence.js';
@@ -46,8 +52,8 @@ export class RecordedEnvironment implements Environment {
     return separating(this.#around);
   }
 
-  async look(): Promise<Standing> {
-    const decision = await this.#decide();
+  async look(operation?: AbortSignal): Promise<Standing> {
+    const decision = await this.#decide(operation);
     const { doubt, isElsewhere, here, record, stored, scope } = decision;
     // A database that was recreated at the recorded address has had this store before.
     const isRecreated = doubt?.kind === 'moved' && record.addresses?.includes(here.address) === true;
@@ -184,8 +190,9 @@ export class RecordedEnvironment implements Environment {
     return this.#around.records.read(this.#around.name, () => identify(this.#around));
   }
 
-  async #decide(): Promise<Decision> {
-    const decision = await decide(this.#around);
+  async #decide(operation?: AbortSignal): Promise<Decision> {
+    const request = { ...this.#around.request, [SOURCE_OPERATION]: operation };
+    const decision = await decide({ ...this.#around, request });
     const { scope, id } = decision.stored;
     if (scope !== null) [this.#scope, this.#id] = [scope, id];
     return decision;

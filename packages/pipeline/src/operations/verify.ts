@@ -247,7 +247,7 @@ export class VerifyOperations {
     const ended = new AbortController();
     const config = inOperation(this.#config, () => ended.signal);
     const result = identity
-      .checkEnvironment(intent)
+      .checkEnvironment(intent, ended.signal)
       .then(async () => {
         const context = await openContext(config, signal, log);
         try {
