@@ -27,6 +27,7 @@ import type { PipelineStatus } from './status/status.js';
 import type { StrandList, StrandQuery } from './status/strand-list.js';
 import { TrendMonitor } from './status/trends.js';
 import { HandledEvents } from './support/handled-events.js';
+import { raceWithAbort } from './support/promises.js';
 import { emit } from './telemetry/channels.js';
 import type { Totals } from './telemetry/counters.js';
 import type { GroupingLog } from './telemetry/grouping-log.js';
@@ -176,9 +177,8 @@ export class LivePipeline {
   /** Even a status report would be a write to another environment's store. False after a stop. */
   async #mayStart(): Promise<boolean> {
     const { signal } = this.#context;
-    await this.#config.environment?.admit().catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-    });
+    const { environment } = this.#config;
+    if (environment !== undefined) await raceWithAbort(signal, environment.admit());
     return !signal.aborted;
   }
 

@@ -256,6 +256,18 @@ describe.each(sourceKinds)('%s: it stops promptly', (kind) => {
     expect(pipeline.status().state).toBe('stopped');
   });
 
+  test('while it starts, and the server is out of reach', async () => {
+    await using outbox = await testOutbox(kind);
+    await using proxy = await TcpProxy.start(outbox.url);
+    await using pipelines = new Pipelines(outbox, 'drain');
+    const pipeline = pipelines.define(() => undefined, { source: { url: proxy.url, connectTimeout: NEVER } });
+    proxy.freezeNewOnes();
+    const starting = pipeline.start();
+    await waitUntil('it connects, and gets no answer', () => proxy.accepted > 0);
+    await Promise.all([pipeline.stop(), starting]);
+    expect(pipeline.status().state).toBe('stopped');
+  });
+
   test('while it stands by, and the server is out of reach', async () => {
     await using outbox = await testOutbox(kind);
     await using proxy = await TcpProxy.start(outbox.url);

@@ -22,6 +22,7 @@ import { Observer } from '../status/observer.js';
 import { faultOf } from '../status/reported-error.js';
 import { statusOf, type RunnerStatus } from '../status/status.js';
 import { errorFields } from '../support/error-fields.js';
+import { raceWithAbort } from '../support/promises.js';
 import { errorWarning } from '../support/warnings.js';
 import { emit } from '../telemetry/channels.js';
 import { Counters, type Totals } from '../telemetry/counters.js';
@@ -171,7 +172,13 @@ export class LogRunner implements Runner {
     const [recovery, { signal }] = [this.#recovery, lifecycle];
     // Recovery may write before the source opens. The command that delivers a repair has made its checks, and records no address.
     const environment = config.isRepairOnly === true ? undefined : config.environment;
-    await environment?.enter();
+    const enter = async (): Promise<void> => {
+      if (environment === undefined) return;
+      // A stop waits for no login.
+      if (!signal.aborted) await raceWithAbort(signal, environment.enter());
+      signal.throwIfAborted();
+    };
+    await enter();
     // A first start creates its slot before it saves an offset. If that save failed, the slot would hold the log for nobody.
     if (!lifecycle.hasWorked) await config.offsets.checkWritable?.(storedAs(config));
     const isNewServer = await recovery.beforeOpen();
@@ -183,7 +190,7 @@ export class LogRunner implements Runner {
       if (error instanceof OwnershipLostError) return;
       // A move may have been confirmed meanwhile. The offset then looks like a gap or a restore, and a repair would replace it.
       const isPermanent = error instanceof StrandlineError && !error.transient;
-      if (isPermanent && claim.progress.saved !== null) await environment?.enter();
+      if (isPermanent && claim.progress.saved !== null) await enter();
       await recovery.recover(error, claim.progress.saved);
     });
     if (stream === undefined) return null;
