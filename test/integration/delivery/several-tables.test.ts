@@ -83,7 +83,11 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     expect(stage.savedOffset(name)?.completed).toHaveLength(1);
 
     keys.set('failed', '');
-    await expect(stage.start()).rejects.toMatchObject({ code: `${prefix}_CONFIG` });
+    await expect(stage.start()).rejects.toMatchObject(
+      kind === 'postgres'
+        ? { code: 'PG_CONFIG' }
+        : { code: 'PIPELINE_IDENTITY', remedy: expect.stringContaining('the former table again') as string },
+    );
     await stage.start({ outbox }, { handle });
     await stage.untilHandled('1');
     await stage.untilHandled('b:1');

@@ -26,6 +26,11 @@ const SET_UP_AS_NEW = advise`run ${strandline('setup', '--new-environment')}, ${
 /** For a question that also offers a reset. A copy is another environment too, and only one answer may be true. */
 const NO_COPY = ["that offset is another environment's, and this is no copy", SET_UP_AS_NEW] as const;
 
+const FORMER_OUTBOX = [
+  'only the option outbox was changed or removed',
+  'give it the former table again, and list further tables in outboxes.',
+] as const;
+
 function doubt(kind: Doubt['kind'], problem: string, remedy: Remedy): Doubt {
   return { kind, error: new PipelineError('PIPELINE_IDENTITY', problem, remedy) };
 }
@@ -33,8 +38,9 @@ function doubt(kind: Doubt['kind'], problem: string, remedy: Remedy): Doubt {
 /** Such as `the database shop at db1:5432`. */
 function placeText({ seed, addresses }: Place): string {
   const at = addresses === null || addresses.length === 0 ? '' : ` at ${addresses.join(' and ')}`;
-  const { urlDatabase = '' } = recordsOf(seed.identity);
-  return `the database ${urlDatabase === '' ? (databaseIn(seed.identity) ?? '') : urlDatabase}${at}`;
+  const [{ urlDatabase = '' }, ofOutbox = ''] = [recordsOf(seed.identity), databaseIn(seed.identity)];
+  const isApart = urlDatabase !== '' && urlDatabase.toLowerCase() !== ofOutbox.toLowerCase();
+  return `the database ${ofOutbox}${isApart ? ` (with ${urlDatabase} in the URL)` : ''}${at}`;
 }
 
 function hereText({ seed, address }: Here, fit?: Fit): string {
@@ -52,12 +58,16 @@ export function separating({ name, hasOwnStore }: Pick<Surroundings, 'name' | 'h
 export function movedOrCopied(around: Surroundings, here: Here, record: Place, fit: Fit): Doubt {
   const problem = `The pipeline ${around.name} belongs to ${placeText(record)}. ${hereText(here, fit)}`;
   const isFailover = fit === 'other server';
+  const [then, now] = [record, here].map(({ seed }) => recordsOf(seed.identity).urlDatabase);
+  // On MySQL the place is the database of the option `outbox`, which a config can change under the same URL.
+  const hasSameUrl = fit === 'other database' && Boolean(now) && now === then;
   return doubt(
     isFailover ? 'failover' : 'moved',
     problem,
     question(
       "Has the pipeline's database moved here, or is this a copy?",
       isFailover ? [FAILED_OVER, DECLARE] : [MOVED_HERE, advise`run ${strandline('verify', '--repair')}.`],
+      ...(hasSameUrl ? [FORMER_OUTBOX] : []),
       [COPY, separating(around)],
     ),
   );
