@@ -105,7 +105,7 @@ describe.each(sourceKinds)('one undeliverable event on %s', (kind) => {
         expect(await continued.finished).toMatchObject({ events: 1 });
       });
       await app.runUntil(['a2']);
-      await app.use(async ({ deadLetters }) => deadLetters?.retry());
+      await app.use(async ({ deadLetters }) => deadLetters?.retry({ state: 'skipped' }));
       await app.runUntil([position]);
       expect(app.handled).toEqual(['a1', 'a2', position]);
     }));

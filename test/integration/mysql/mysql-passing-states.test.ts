@@ -113,7 +113,9 @@ test('a replica that reorders commits, and a balanced address, are named by heal
   await reports(running, 'is balanced over several servers');
   expect(await failed(running)).toContain('mysql-address');
   await running.stop();
-  expect(await refusal(address.url, { name: 'new' })).toMatchObject({ code: 'MYSQL_BALANCED' });
+  expect(await refusal(address.url, { name: 'new', start: 'snapshot' })).toMatchObject({
+    code: 'MYSQL_BALANCED',
+  });
 }, 120_000);
 
 test('the primary of a group that has lost its majority is reported, although it stays writable', async () => {

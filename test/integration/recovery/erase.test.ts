@@ -320,6 +320,8 @@ describe.each(sourceKinds)('on %s, erased events that the log still has', { time
       ['late', 'type'],
     ] as const) {
       const reader = new RecoveryPipeline(shop.db, shop.storage);
+      // Otherwise `late` could be its new name.
+      await using _ = follower.define({ ...PAYLOADS, name: 'follower' });
       const options = (): Options => ({ ...PAYLOADS, name, source: reader.source(key), log: new TestLog() });
       await using moving = reader.define(options());
       await moving.offset.set({ position }, () => undefined, { force: true });
