@@ -53,5 +53,9 @@ test('with a store that has no checkpoints, an offset under the plain name survi
   const drop = `select pg_drop_replication_slot(slot_name) from pg_replication_slots where database = current_database() and not active`;
   await waitUntil('the slot is dropped', async () => (await runSql(outbox.url, drop)).length > 0);
   await outbox.insert([{ key: 'a' }]);
+  expect((await pipelines.refusal(define())).message).toContain('verify --repair --failover');
+  // Behind the same address, only the source's check is left.
+  const ownerAddress = offset.identity['ownerAddress'] ?? '';
+  pipelines.storage.set('app', { ...offset, identity: { ...offset.identity, ...former, ownerAddress } });
   expect(await pipelines.refusal(define())).toMatchObject({ code: 'PG_SLOT_MISSING' });
 });
