@@ -12,6 +12,7 @@ import {
 import { openDatabase } from '../../../packages/cli/src/init/open-database.js';
 import { parseTarget } from '../../../packages/cli/src/init/connection-url.js';
 import { examine } from '../../../packages/cli/src/inspect/examine.js';
+import { definedPipelines } from '../../../packages/delivery/src/environment/defined.js';
 import { endClient, PostgresEndpoint } from '@strandline/sql';
 import {
   testDatabase,
@@ -96,8 +97,11 @@ interface Running extends AsyncDisposable {
 async function start(url: string, source = sourceAt(url)): Promise<Running> {
   const seen = new Set<string>();
   const log = new TestLog();
+  const name = uniqueName();
+  // It stays in the config when it has stopped, so the next one is a further consumer and no rename.
+  definedPipelines().add({ name });
   const pipeline = definePipeline({
-    name: uniqueName(),
+    name,
     source,
     offsets: memoryOffsets(),
     deadLetters: deadLetters(url.startsWith('mysql') ? { mysql: { url } } : { postgres: { url } }),

@@ -86,7 +86,8 @@ describe('Galera nodes that number their own GTIDs', { timeout: 120_000 }, () =>
     const { watermark: after, identity } = await savedOffset(app);
     const reading = app.source.reader({ ...app.request, from: { after, identity } });
     const error = (await reading.catch((thrown: unknown) => thrown)) as StrandlineError;
-    expect([error.code, (await recovery(app)).gapOf(error)]).toEqual(['MYSQL_OFFSET_FOREIGN', 'unusable']);
+    const own = await app.source.recovery?.(app.request);
+    expect([error.code, own?.gapOf(error)]).toEqual(['MYSQL_OFFSET_FOREIGN', 'unusable']);
   });
 
   test('a new log begins behind everything that a lagging node has yet to apply', async () => {

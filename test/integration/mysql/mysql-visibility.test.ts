@@ -2,6 +2,7 @@ import { startMariadb, startMysql } from '@strandline/servers';
 import { MysqlTestOutbox, rowsOf, testDatabase, waitUntil } from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { assert, expect, test } from 'vitest';
+import { definedPipelines } from '../../../packages/delivery/src/environment/defined.js';
 import { findTable } from '../../../packages/mysql/src/catalog/table.js';
 import { parseMysqlOptions } from '../../../packages/mysql/src/config/config.js';
 import { createConnector, withSession } from '../../../packages/mysql/src/connection/connection.js';
@@ -24,6 +25,8 @@ test("MariaDB: with visibility 'committed', a transaction that is logged and wai
   await using elsewhere = await testDatabase();
   const run = async (visibility: 'committed' | 'logged'): Promise<boolean[]> => {
     const found: boolean[] = [];
+    // It stays in the config when it has stopped, so the next one is a further consumer and no rename.
+    definedPipelines().add({ name: visibility });
     await using app = new Pipelines(outbox, visibility);
     await app.start(async ({ id }) => void found.push(await outbox.has(id)), {
       source: { visibility },

@@ -123,9 +123,9 @@ test("a pipeline whose history has the payloads keeps the rows that another pipe
 
   skipAhead(8 * DAY);
   // The implied store has neither history.
-  const { figures } = await prune(
-    stage.define({ name, history: { payloads: true }, deadLetters: undefined }),
-  );
+  const implied = { history: { payloads: true }, deadLetters: undefined };
+  await expect(prune(stage.define({ name, ...implied }))).rejects.toThrow('does not name that SQL store');
+  const { figures } = await prune(stage.define({ name: `${stage.name}_third`, ...implied }));
   expect(figures.heldBack).toMatchObject([stage.name, name].map((one) => ({ who: `pipeline ${one}` })));
   expect(await stage.outbox.idsAbove('0')).toEqual(ids);
   expect((await prune(other)).figures.rowsDeleted).toBe(1);
