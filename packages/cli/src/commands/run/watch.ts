@@ -4,7 +4,6 @@ import { statSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { fileURLToPath } from 'node:url';
 import type { Logger } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { reportLoadedFilesTo } from '@strandline/delivery/modules';
@@ -62,7 +61,7 @@ export async function watch(
     const kill = (): void => void child.kill('SIGKILL');
     process.once('exit', kill);
     createInterface(child.stdio[WATCHER_PIPE] as Readable).on('line', (line) => {
-      files.add(line.startsWith('file:') ? fileURLToPath(line) : line);
+      files.add(line);
     });
     const draining = new AbortController();
     const exited = once(child, 'exit').then(() => {
