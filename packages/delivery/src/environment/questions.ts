@@ -40,7 +40,7 @@ function placeText({ seed, addresses }: Place): string {
   const at = addresses === null || addresses.length === 0 ? '' : ` at ${addresses.join(' and ')}`;
   const [{ urlDatabase = '' }, ofOutbox = ''] = [recordsOf(seed.identity), databaseIn(seed.identity)];
   const isApart = urlDatabase !== '' && urlDatabase.toLowerCase() !== ofOutbox.toLowerCase();
-  return `the database ${ofOutbox}${isApart ? ` (with ${urlDatabase} in the URL)` : ''}${at}`;
+  return `the database ${isApart ? `${urlDatabase} (with the outbox in ${ofOutbox})` : ofOutbox}${at}`;
 }
 
 function hereText({ seed, address }: Here, fit?: Fit): string {
