@@ -102,6 +102,8 @@ function project(name: string, options: ProjectConfig): TestProjectInlineConfigu
       setupFiles: ['test/kit/src/harness/seed-setup.ts', 'test/kit/src/harness/stack-cache.ts', ...guards],
       testTimeout: 60_000,
       hookTimeout: 120_000,
+      // The deadline also ends a look that is still running, and one look at a server can take seconds.
+      expect: { poll: { timeout: 20_000 } },
       ...options,
     },
   };
