@@ -126,7 +126,8 @@ export class Site extends Deployment {
   }
 
   /** The insert of a new row, by default with the next id. */
-  row({ key = 'k', table = 'outbox', id = ++this.#used } = {}): string {
+  row({ key = 'k', table = 'outbox', id = this.#used + 1 } = {}): string {
+    this.#used = Math.max(this.#used, id);
     return `insert into ${table} (id, key, payload) values (${this.id(id)}, '${key}', 'p${String(++this.#rows)}')`;
   }
 

@@ -5,12 +5,20 @@ import {
   startReplica,
   type MysqlServer,
 } from '@strandline/servers';
-import { testMysqlDatabase, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
+import { testDatabase, testMysqlDatabase, waitUntil, type TestMysqlDatabase } from '@strandline/test-kit';
 import { createConnection } from 'mysql2/promise';
 import { deadLetters } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { outboxDatabase, purgeAll } from '../shared/mysql-database.js';
-import { failureOf, Follower, insert, insertMany, numbered, refusal } from '../shared/mysql-follower.js';
+import {
+  failureOf,
+  Follower,
+  insert,
+  insertMany,
+  numbered,
+  refusal,
+  storeIn,
+} from '../shared/mysql-follower.js';
 import { recordAddress } from '../shared/recorded-address.js';
 
 const servers = mysqlServersOfRun();
@@ -51,7 +59,9 @@ describe.each(servers)('%s', (name) => {
 
   test('a pipeline continues after a log rotation, a kill and a restart of the server', async () => {
     await using db = await outboxDatabase(name, server.url);
-    await using follower = await Follower.start(db.url);
+    // A SQL store on this server could not record the progress, and events would repeat.
+    await using elsewhere = await testDatabase();
+    await using follower = await Follower.start(db.url, storeIn(elsewhere));
     await insert(db.pool, 'a');
     await follower.untilEvents(1);
     await db.pool.query('FLUSH BINARY LOGS');
@@ -65,7 +75,7 @@ describe.each(servers)('%s', (name) => {
     await follower.untilEvents(4);
     await follower.stop();
     await insert(db.pool, 'e');
-    await using next = await Follower.start(db.url, { storage: follower.storage });
+    await using next = await Follower.start(db.url, { storage: follower.storage, ...storeIn(elsewhere) });
     await next.untilEvents(1);
     expect([...follower.payloads, ...next.payloads]).toEqual(['a', 'b', 'c', 'd', 'e']);
   });
