@@ -46,6 +46,8 @@ export class DockerContainer implements ServerProcess {
   private constructor({ engine, host, failure }: Launcher.LaunchedContainer, port: number) {
     this.#engine = engine;
     this.#launchFailure = failure;
+    // testcontainers removes a container that did not start.
+    if (failure !== undefined) this.#removal = Promise.resolve();
     this.host = host;
     this.port = port;
   }
@@ -59,8 +61,8 @@ export class DockerContainer implements ServerProcess {
     if (this.#launchFailure !== undefined) {
       throw new ServerError(
         'SERVER_START_FAILED',
-        `The container did not start: ${reasonOf(this.#launchFailure)}. ${await this.diagnosis()}`,
-        'Correct what the engine or the log reports.',
+        `The container did not start: ${reasonOf(this.#launchFailure)}.`,
+        'Correct what the engine reports.',
         this.#launchFailure,
       );
     }
