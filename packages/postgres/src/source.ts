@@ -66,6 +66,7 @@ import { readSlot, slotAdvanced } from './catalog/slot.js';
 import { refuseMissingStandby } from './catalog/settings.js';
 import { compareIdentity } from './continuity/whose-offset.js';
 import { explainRefusal } from './stream/refused-start.js';
+import { readSupportedServer } from './catalog/server.js';
 import { chooseSlot, identifyDatabase } from './continuity/environment.js';
 import { checkContinuity } from './continuity/continuity.js';
 import { findKeptSlot, UPGRADE_KEEPS_SLOTS_SINCE } from './continuity/kept-slot.js';
@@ -285,7 +286,9 @@ export class PostgresSource implements Source {
     saved: () => Promise<SourceIdentity | null>,
   ): Promise<string> {
     if (this.#config.defaults === undefined || this.#config.slot !== null) return slot;
-    return withSession(connector, (sql) => chooseSlot(sql, pipeline, saved));
+    return withSession(connector, async (sql) =>
+      chooseSlot(sql, await readSupportedServer(connector, sql), pipeline, saved),
+    );
   }
 
   /** Null if another process has the slot. */

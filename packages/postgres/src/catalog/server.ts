@@ -84,17 +84,24 @@ export function readServer(sql: pg.Client): Promise<ServerState> {
   );
 }
 
+/** Reads the server's facts. Throws `PG_VERSION`, so that no later query fails on an older catalog. */
+export async function readSupportedServer(
+  { target }: Connector,
+  sql: pg.Client,
+): ReturnType<typeof readServer> {
+  const server = await readServer(sql);
+  if (server.version >= OLDEST_VERSION) return server;
+  throw new PostgresSourceError(
+    'PG_VERSION',
+    `Postgres at ${target} is version ${server.versionText}.`,
+    'Upgrade the server to PostgreSQL 14 or newer.',
+  );
+}
+
 /** Reads the server's facts. Throws unless it can stream logical replication to this role. */
 export async function inspectServer(connector: Connector, sql: pg.Client): Promise<ServerFacts> {
-  const server = await readServer(sql);
+  const server = await readSupportedServer(connector, sql);
   const { target } = connector;
-  if (server.version < OLDEST_VERSION) {
-    throw new PostgresSourceError(
-      'PG_VERSION',
-      `Postgres at ${target} is version ${server.versionText}.`,
-      'Upgrade the server to PostgreSQL 14 or newer.',
-    );
-  }
   if (server.inRecovery) {
     throw new PostgresSourceError(
       'PG_READ_ONLY',

@@ -3,7 +3,7 @@ import type { IdentifiedDatabase, SourceIdentity } from '@strandline/core';
 import { DATABASE_PLACE, SERVER_START } from '@strandline/sql';
 import type pg from 'pg';
 import { selectRow } from '../catalog/query.js';
-import { inspectServer, readServer } from '../catalog/server.js';
+import { inspectServer, readSupportedServer } from '../catalog/server.js';
 import { readSlots } from '../catalog/slot.js';
 import { serverNameOf, type PostgresConfig } from '../config/config.js';
 import { isTransient } from '../connection/connect-errors.js';
@@ -37,9 +37,11 @@ export async function identifyDatabase(
     // An administrator may have created a named slot for a new pipeline. Its first start resumes there too.
     showsStart: async (pipeline) =>
       slot === null &&
-      (await withSession(connector, readSlots)).some(
-        (one) => one.name === serverNameOf(pipeline) && one.isInThisDatabase,
-      ),
+      (
+        await withSession(connector, (later) =>
+          readSupportedServer(connector, later).then(() => readSlots(later)),
+        )
+      ).some((one) => one.name === serverNameOf(pipeline) && one.isInThisDatabase),
   };
 }
 
@@ -80,10 +82,11 @@ export function slotInDatabase(pipeline: string, database: string): string {
  */
 export async function chooseSlot(
   sql: pg.Client,
+  { database }: { readonly database: string },
   pipeline: string,
   savedIdentity: () => Promise<SourceIdentity | null>,
 ): Promise<string> {
-  const [{ database }, slots] = [await readServer(sql), await readSlots(sql)];
+  const slots = await readSlots(sql);
   const isHere = (name: string): boolean | undefined =>
     slots.find((slot) => slot.name === name)?.isInThisDatabase;
   const { oid } = await selectRow<{ oid: string }>(

@@ -178,7 +178,10 @@ export class PostgresDatabase implements Database {
 
 async function withSlot(sql: pg.Client, choice: Choice, saved: SourceIdentity | null): Promise<Choice> {
   if (choice.slot !== undefined) return choice;
-  return { ...choice, slot: await chooseSlot(sql, choice.name, () => Promise.resolve(saved)) };
+  return {
+    ...choice,
+    slot: await chooseSlot(sql, await readServer(sql), choice.name, () => Promise.resolve(saved)),
+  };
 }
 
 async function readSample(sql: pg.Client, table: TableFacts): Promise<readonly SampleRow[]> {
