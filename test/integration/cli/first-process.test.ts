@@ -63,12 +63,11 @@ describe('as process 1, a signal ends the command', () => {
   test('while its own code is being imported', async () => {
     writeFileSync(
       folder.file('hooks.mjs'),
-      `export async function load(url, context, next) {
-      if (url.endsWith('/dist/cli.js')) { ${HANG} }
-      return next(url, context);
-    }`,
+      `import { registerHooks } from 'node:module';
+      const hanging = { format: 'module', source: ${JSON.stringify(HANG)}, shortCircuit: true };
+      registerHooks({ load: (url, context, next) => (url.endsWith('/dist/cli.js') ? hanging : next(url, context)) });`,
     );
-    const command = await asFirstProcess([process.execPath, '--loader', './hooks.mjs', BIN, 'run']);
+    const command = await asFirstProcess([process.execPath, '--import', './hooks.mjs', BIN, 'run']);
     await command.says('loading');
     signalFirstProcess(command, 'SIGTERM');
     expect(await command.exitCode(), command.stderr).toBe(143);

@@ -26,9 +26,12 @@ test.each(['14', '17'])(
     await server.stop('immediate');
     await server.start();
     await app.sql(publish('insert, truncate'), row(2));
-    await app.delivers(1, 2);
+    await app.caughtUp();
+    // The SQL store has crashed too, so the pipeline starts over and may repeat a row.
+    const before = app.ids;
+    expect([...new Set(before)]).toEqual([1, 2]);
     await app.sql([publish('truncate'), row(3), publish('insert'), row(4)].join(';'));
     await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
-    await app.delivers(1, 2, 3, 4);
+    await app.delivers(...before, 3, 4);
   },
 );
