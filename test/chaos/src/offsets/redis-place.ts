@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { startRedis, type RedisServer } from '@strandline/servers';
-import type { OffsetsChoice } from '@strandline/test-kit';
+import { waitUntil, type OffsetsChoice } from '@strandline/test-kit';
 import { Redis } from 'ioredis';
 import { PIPELINE } from '../names.js';
 import type { SeatNetwork } from '../seat-network.js';
@@ -50,6 +50,8 @@ export class RedisPlace implements OffsetsPlace {
   }
 
   async empty(): Promise<void> {
+    // The fault before may have restarted the server.
+    await waitUntil('the client has reconnected', () => this.#client.status === 'ready');
     await this.#client.flushall();
   }
 
