@@ -11,8 +11,8 @@ const PLAIN_QUOTES = "set session sql_mode = concat(@@sql_mode, ',NO_BACKSLASH_E
 describe.each(['mysql', 'mariadb'] as const)('%s without backslash escapes', (kind) => {
   test.each(['promises', 'callbacks'])('takes every value as it is, by mysql2 with %s', async (style) => {
     await using db = await testMysqlDatabase(kind);
-    const connection = await createConnection(db.url);
-    const callbacks = createCallbackConnection(db.url);
+    const connection = await createConnection({ uri: db.url, allowPublicKeyRetrieval: true });
+    const callbacks = createCallbackConnection({ uri: db.url, allowPublicKeyRetrieval: true });
     try {
       const executor =
         style === 'promises' ? mysql2Executor(connection, kind) : mysql2CallbackExecutor(callbacks, kind);
