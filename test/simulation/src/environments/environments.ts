@@ -24,6 +24,7 @@ export const environments = new Simulation<EnvironmentScenario>({
       scenario: scenarioOf(256),
     },
     { name: 'an environment is called new after rows have followed its set-up', scenario: scenarioOf(45) },
+    { name: 'one of two servers from an image loses its SQL store', scenario: scenarioOf(318637116) },
   ],
   scenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),
