@@ -152,13 +152,13 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   const isDeclared = stored.setUp?.wasReset === true;
   const all = isDeclared ? [] : await findOffsets(around, here);
   const own = await withFits(here, all, ({ pipeline }) => pipeline === name);
-  // An earlier release's offset without a store, or a store that was lost here.
   // Servers from one image can have one address, each in its own network. Only the running server then tells their offsets apart.
   const ofPlace = own.filter(({ fit }) => fit === 'fits');
   const ofServer = ofPlace.find((one) => placeOf(one).server === here.runningServer);
   const [twin, ...twins] = ofPlace.filter((one) => one.scope !== PLAIN && placeOf(one).server !== null);
   if (ofServer === undefined && twin !== undefined && twins.length > 0)
     return { ...isNew, doubt: ask.lostOrRecreated(around, here, twin, twins) };
+  // An earlier release's offset without a store, or a store that was lost here.
   const fitting = ofServer ?? ofPlace[0];
   if (fitting !== undefined)
     return {
