@@ -66,9 +66,8 @@ function facts({ facts = {}, variables = {}, options = {} }: Changes): MysqlFact
       },
     },
     log: { answer: { only: [], without: [] } },
-    replication: { answer: { channels: [], logsReplicated: true, mayHaveMore: false } },
+    replication: { answer: { channels: [], logsReplicated: true, mayHaveMore: false, reordering: null } },
     receivesWrites: { answer: true },
-    reordering: { answer: null },
     address: 'db:3306',
     isBalanced: false,
     replicas: { answer: [] },
@@ -108,7 +107,25 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'mysql-commit-order',
     'warn',
     'a primary',
-    { facts: { reordering: { answer: 'replica_preserve_commit_order' } } },
+    {
+      facts: {
+        replication: {
+          answer: { channels: [], logsReplicated: true, reordering: 'replica_preserve_commit_order' },
+        },
+      },
+    },
+  ],
+  [
+    'mysql-version',
+    'fail',
+    'a binlog in InnoDB',
+    { variables: { version: '12.3.2-MariaDB', binlog_storage_engine: 'innodb' } },
+  ],
+  [
+    'mysql-version',
+    'pass',
+    'MariaDB 12',
+    { variables: { version: '12.3.2-MariaDB', binlog_storage_engine: '' } },
   ],
   ['mysql-binlog', 'fail', 'off', { variables: { log_bin: 'OFF' } }],
   ['mysql-binlog-format', 'fail', 'the default of MariaDB', { variables: { binlog_format: 'MIXED' } }],

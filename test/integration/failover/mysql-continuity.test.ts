@@ -409,6 +409,54 @@ describe('a server that does not log the outbox', () => {
     await app.delivered(1, 2);
   });
 
+  test('a replica that reorders commits is refused, also after its promotion, until a repair has read the table', async () => {
+    await using primary = await startMysql({ origin: 'local' });
+    const settings = { 'replica-parallel-workers': '4', 'replica-preserve-commit-order': 'OFF' };
+    await using replica = await startReplica(primary, { origin: 'local', settings });
+    await using app = await InitProject.create(primary);
+    await app.deliver(1);
+    await app.insert(2);
+    await replica.catchUp();
+    app.server = replica;
+    await app.start();
+    await app.failure('MYSQL_COMMIT_ORDER');
+    await replica.promote();
+    app.primary = replica;
+    await app.start();
+    const error = await app.failure('MYSQL_COMMIT_ORDER');
+    await app.repair(error);
+    await app.insert(3);
+    await app.delivered(1, 2, 3);
+  }, 120_000);
+
+  test('a replica that has stopped keeping commit order is read again after the printed steps', async () => {
+    await using primary = await startMysql({ origin: 'local' });
+    await using replica = await startReplica(primary, { origin: 'local' });
+    const preserve = (value: string): Promise<unknown> =>
+      app.sqlOn(
+        replica,
+        'stop replica',
+        `set persist replica_preserve_commit_order = ${value}`,
+        'start replica',
+      );
+    await using app = await InitProject.create(primary);
+    await app.deliver(1);
+    await replica.catchUp();
+    app.server = replica;
+    await app.deliver(2);
+    await preserve('OFF');
+    await app.insert(3);
+    await replica.catchUp();
+    await app.start();
+    const { remedy } = await app.failure('MYSQL_COMMIT_ORDER');
+    expect(remedy).toMatch(/preserve_commit_order.*offsets set now.*verify --repair/);
+    await preserve('ON');
+    expect(await app.command('offsets', 'set', 'now', '--yes')).toMatchObject({ code: 0 });
+    expect(await app.command('verify', '--repair', '--yes')).toMatchObject({ code: 0 });
+    await app.deliver(4);
+    expect(app.ids).toEqual([1, 2, 3, 4]);
+  }, 120_000);
+
   test('log_replica_updates: the primary continues the offset, and the corrected replica needs a repair', async () => {
     await using primary = await startMariadb({ origin: 'local' });
     await using silent = await startReplica(primary, {

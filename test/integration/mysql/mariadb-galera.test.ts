@@ -131,11 +131,14 @@ describe('Galera nodes that number their own GTIDs', { timeout: 120_000 }, () =>
 describe('a Galera node without log_slave_updates', { timeout: 120_000 }, () => {
   const nodes = twoNodes({}, { 'log-slave-updates': 'OFF' });
 
-  test('delivers its own writes, with a warning', async () => {
-    await using app = await InitProject.create(nodes.b);
-    await app.deliver(1);
-    expect(app.log.has('other Galera nodes')).toBe(true);
-    expect((await app.command('doctor')).stdout).toMatch(/other Galera nodes/);
+  test('is refused by a first start, and fails doctor', async () => {
+    await using app = await InitProject.create(nodes.a);
+    app.server = nodes.b;
+    await app.start();
+    expect((await app.failure('MYSQL_NOT_LOGGED')).message).toMatch(
+      /Galera node with log_slave_updates = OFF/,
+    );
+    expect((await app.command('doctor')).stdout).toMatch(/fail.*other Galera nodes/i);
   });
 
   test('is refused after a move', async () => {

@@ -80,23 +80,13 @@ test.each([
   90_000,
 );
 
-test('a replica that reorders commits, and a balanced address, are named by health and by doctor', async () => {
+test('a balanced address is named by health and by doctor', async () => {
   await using primary = await startMysql({ origin: 'local', exclusive: true });
-  const settings = { 'replica-parallel-workers': '4', 'replica-preserve-commit-order': 'OFF' };
-  await using replica = await startReplica(primary, { origin: 'local', settings });
+  await using replica = await startReplica(primary, { origin: 'local' });
   await using db = await outboxDatabase('mysql', primary.url);
   await replica.catchUp();
   const failed = async ({ pipeline }: Follower): Promise<string[]> =>
     (await examine(pipeline)).findings.filter(({ result }) => result === 'fail').map(({ check }) => check);
-
-  await using reader = await Follower.start(on(replica, db.url), {
-    undecidedXa: 'ignore',
-    ...storeOn(db.url),
-  });
-  await reports(reader, 'SOURCE_UNSAFE the replica has parallel appliers');
-  expect(await failed(reader)).toEqual(['mysql-commit-order']);
-  await run(replica.url, 'stop replica', 'set persist replica_preserve_commit_order = ON', 'start replica');
-  await waitUntil('the problem has ended', () => problems(reader.pipeline) === '', { deadlineMs: 30_000 });
 
   let next = 0;
   let isBalanced = false;

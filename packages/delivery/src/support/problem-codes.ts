@@ -140,7 +140,7 @@ export const PROBLEMS = {
   ],
   SOURCE_UNSAFE: [
     'warning',
-    'Events arrive through a pooler or a replica that reorders commits, or the address of the source or the SQL store is balanced over several servers.',
+    'Events arrive through a pooler, or the address of the source or the SQL store is balanced over several servers.',
     advise`Run ${DOCTOR}`,
   ],
   PRUNING_BLOCKED: [

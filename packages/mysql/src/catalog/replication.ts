@@ -14,12 +14,15 @@ import {
 const ER_PARSE_ERROR = 1064;
 const ER_CANT_INITIALIZE_UDF = 1123;
 
+const APPLIER_SETTINGS = ['preserve_commit_order', 'parallel_workers', 'parallel_type'];
+
 const VARIABLES = [
   'log_replica_updates',
   'log_slave_updates',
   ...READ_ONLY_VARIABLES,
   'gtid_slave_pos',
   ...FILTERS,
+  ...APPLIER_SETTINGS.flatMap((suffix) => [`replica_${suffix}`, `slave_${suffix}`]),
 ];
 
 export interface Replication {
@@ -30,9 +33,16 @@ export interface Replication {
   /** log_replica_updates */
   readonly logsReplicated: boolean;
   readonly isWritable: boolean;
+  /** See `reorderingOf`. */
+  readonly reordering: string | null;
 }
 
-export async function readReplication(sql: MysqlClient, server: ServerVersion): Promise<Replication> {
+/** @param isOneDatabase all outbox tables are in the same database */
+export async function readReplication(
+  sql: MysqlClient,
+  server: ServerVersion,
+  isOneDatabase: boolean,
+): Promise<Replication> {
   const variables = await readVariables(sql, VARIABLES);
   const listed = await readChannels(sql, server);
   const hasReplicated = (variables.get('gtid_slave_pos') ?? '') !== '';
@@ -44,6 +54,7 @@ export async function readReplication(sql: MysqlClient, server: ServerVersion): 
     mayHaveMore: listed === null && (hasReplicated || server.flavour === 'mysql'),
     logsReplicated: (variables.get('log_replica_updates') ?? variables.get('log_slave_updates')) === 'ON',
     isWritable: isWritable(variables),
+    reordering: reorderingOf(variables, isOneDatabase),
   };
 }
 
@@ -116,18 +127,11 @@ async function runsGroupApplier(sql: MysqlClient): Promise<boolean> {
 /**
  * The name of the setting to turn on, if this MySQL server's appliers would log transactions in another order than their source has committed them. Those that
  * divide the work by database keep the order within each. MariaDB and a replication group always keep it.
- *
- * @param isOneDatabase all outbox tables are in the same database
  */
-export async function findReordering(sql: MysqlClient, isOneDatabase: boolean): Promise<string | null> {
-  const suffixes = ['preserve_commit_order', 'parallel_workers', 'parallel_type'];
-  const variables = await readVariables(
-    sql,
-    suffixes.flatMap((suffix) => [`replica_${suffix}`, `slave_${suffix}`]),
-  );
+function reorderingOf(variables: Settings, isOneDatabase: boolean): string | null {
   // MySQL 8.0.26 renamed them.
   const prefix = variables.has('replica_parallel_workers') ? 'replica' : 'slave';
-  const [preserves, workers, type] = suffixes.map((suffix) => variables.get(`${prefix}_${suffix}`));
+  const [preserves, workers, type] = APPLIER_SETTINGS.map((suffix) => variables.get(`${prefix}_${suffix}`));
   if (preserves !== 'OFF' || Number(workers) <= 1 || (type === 'DATABASE' && isOneDatabase)) return null;
   return `${prefix}_preserve_commit_order`;
 }

@@ -1,4 +1,4 @@
-import type { ClockReading } from '@strandline/core';
+import type { ClockReading, Hazard } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { adviceFor, changeSetting, type Platform } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
@@ -23,6 +23,8 @@ export interface ServerFacts {
   readonly galera: GaleraNode | null;
   /** Also true for Percona XtraDB Cluster, whose nodes share their GTIDs and so need no `galera`. */
   readonly inGalera: boolean;
+  /** The storage engine that holds the binlog, from MariaDB 12.3 on. Empty for a binlog in files of its own. */
+  readonly binlogEngine: string;
 }
 
 /** The settings without which the binlog lacks rows, columns or column names. */
@@ -46,6 +48,7 @@ export const SERVER_VARIABLES = [
   'server_id',
   'gtid_mode',
   'log_bin',
+  'binlog_storage_engine',
   ...READ_ONLY_VARIABLES,
   'hostname',
   'port',
@@ -77,6 +80,7 @@ export function factsOf(variables: Settings, cluster = ''): ServerFacts {
     gtids: flavour === 'mariadb' || variables.get('gtid_mode') === 'ON',
     galera,
     inGalera: isInGalera(variables),
+    binlogEngine: variables.get('binlog_storage_engine') ?? '',
   };
 }
 
@@ -91,8 +95,24 @@ export function isAtLeast(version: string, major: number, minor: number): boolea
   return first > major || (first === major && second >= minor);
 }
 
-export function isSupported({ flavour, version }: ServerVersion): boolean {
-  return flavour === 'mariadb' ? isAtLeast(version, 10, 6) : isAtLeast(version, 8, 0);
+/** Why the server's binlog cannot be read, whatever its other settings are. Null if it can. */
+export function whyUnsupported(facts: ServerFacts): Hazard | null {
+  const { flavour, version, binlogEngine } = facts;
+  if (!(flavour === 'mariadb' ? isAtLeast(version, 10, 6) : isAtLeast(version, 8, 0)))
+    return { problem: productName(facts), remedy: 'Upgrade the server to MySQL 8.0, MariaDB 10.6 or newer.' };
+  // Its events have no offset in a file, by which positions are compared, so new events could pass for delivered ones.
+  return binlogEngine === ''
+    ? null
+    : {
+        problem: `${productName(facts)} with binlog_storage_engine = ${binlogEngine}, whose events have no positions`,
+        remedy: "Remove binlog_storage_engine from the server's configuration, and restart it.",
+      };
+}
+
+export function refuseUnsupported(facts: ServerFacts, server: string): void {
+  const cause = whyUnsupported(facts);
+  if (cause !== null)
+    throw new MysqlSourceError('MYSQL_VERSION', `${server} is ${cause.problem}.`, cause.remedy);
 }
 
 /** See `LogState.timeWarning`, and `protocol/commit-time.ts`. */
@@ -151,13 +171,7 @@ export async function inspectServer(
 ): Promise<ServerFacts> {
   const variables = await readVariables(sql, SERVER_VARIABLES);
   const facts = await withCluster(sql, variables);
-  if (!isSupported(facts)) {
-    throw new MysqlSourceError(
-      'MYSQL_VERSION',
-      `The server at ${target} is ${productName(facts)}.`,
-      'Upgrade the server to MySQL 8.0, MariaDB 10.6 or newer.',
-    );
-  }
+  refuseUnsupported(facts, `The server at ${target}`);
   const platform = async (): Promise<Platform> => ({ ...facts, service: await readService(sql, target) });
   const details = { transient: isPassingReader(variables, facts, own) };
   const server = `The ${details.transient ? 'read-only ' : ''}server at ${target}`;

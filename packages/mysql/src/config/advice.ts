@@ -3,8 +3,6 @@
  * It follows the vendors' documentation; the tests imitate the services on local servers.
  */
 
-import type { Hazard } from '@strandline/core';
-
 export type Service = 'rds' | 'aurora' | 'cloudsql' | 'azure';
 
 export interface Platform {
@@ -150,10 +148,7 @@ export function asGrantor(statement: string): string {
 export const GRANT_REPLICATION =
   'Run: grant replication slave, replication client on *.* to <user>; and grant select on the outbox table.';
 
-/** @param setting from `findReordering` */
-export function reorderingHazard(platform: Platform, setting: string): Hazard {
-  return {
-    problem: `the replica has parallel appliers and ${setting} = OFF, so its binlog can have a key's events out of order`,
-    remedy: `Connect to the primary, or stop the replica's applier for this change, which needs the parallel type LOGICAL_CLOCK: ${changeSetting(platform, setting, 'ON')}`,
-  };
+/** @param setting the replication's `reordering` */
+export function keepCommitOrder(platform: Platform, setting: string): string {
+  return `Connect to the primary, or stop the replica's applier for this change, which needs the parallel type LOGICAL_CLOCK: ${changeSetting(platform, setting, 'ON')}`;
 }

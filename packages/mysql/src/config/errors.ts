@@ -15,7 +15,7 @@ export type MysqlErrorCode =
   | 'MYSQL_AUTHENTICATION'
   /** The database does not exist. Correct its name in the URL. */
   | 'MYSQL_DATABASE_MISSING'
-  /** The server is older than MySQL 8.0 or MariaDB 10.6. Upgrade it. */
+  /** The server is older than MySQL 8.0 or MariaDB 10.6, or has `binlog_storage_engine` set. Upgrade it, or remove that setting. */
   | 'MYSQL_VERSION'
   /** The private fields of the installed zongji or `mysql2` have changed. Remove any override of Strandline's `mysql2` version. */
   | 'MYSQL_LIBRARY'
@@ -32,8 +32,13 @@ export type MysqlErrorCode =
   | 'MYSQL_ROW_IMAGE'
   /** The binlog has no column names. Set `binlog_row_metadata = FULL`, or use `metadata: 'minimal'`. */
   | 'MYSQL_ROW_METADATA'
-  /** A filter or replica setting keeps outbox rows out of the binlog. Change it, or connect to the primary. Then recover the gap. */
+  /** A filter, or a setting of a replica or Galera node, keeps outbox rows out of the binlog. Change it, or connect to the primary. Then recover the gap. */
   | 'MYSQL_NOT_LOGGED'
+  /**
+   * The server is or was a replica whose parallel appliers do not keep commit order. Connect to the primary, or set
+   * `replica_preserve_commit_order = ON` and take the unread rows from the table, as the message says.
+   */
+  | 'MYSQL_COMMIT_ORDER'
   /** The outbox table does not exist, is a view, or is hidden from the user. Create it, grant `select` on it, or correct `outbox.table`. */
   | 'MYSQL_TABLE_MISSING'
   /** The table is not InnoDB. Run `alter table … engine = InnoDB`. */

@@ -3,7 +3,7 @@ import type { MysqlClient } from '@strandline/sql';
 import { mariadbPosition, readLogStart } from '../catalog/binlog.js';
 import { tableType } from '../catalog/definitions.js';
 import { LogFiles } from '../catalog/log-files.js';
-import { readFacts, type ServerFacts } from '../catalog/server.js';
+import { readFacts, refuseUnsupported, type ServerFacts } from '../catalog/server.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
 import { MysqlSourceError } from '../config/errors.js';
@@ -58,6 +58,7 @@ export async function checkContinuity(request: ContinuityRequest): Promise<Conti
   const { sql, table, outboxes, position, verified } = request;
   const watermark = formatPosition(verified ?? position);
   const facts = await readFacts(sql);
+  refuseUnsupported(facts, 'The server');
   await outboxes?.refresh(sql, request.log);
   const coverage = await checkCoverage(sql, facts, request, watermark, position.server);
   const type = table && (await tableType(sql, table));

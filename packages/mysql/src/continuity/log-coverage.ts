@@ -1,13 +1,15 @@
-import { advise, warning } from '@strandline/core';
+import { advise, givingUp, strandline, warning } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { binlogOff, logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
 import { excludingFilter } from '../catalog/replication-filters.js';
 import { readReplication } from '../catalog/replication.js';
 import { isPassingReader, READ_ONLY_VARIABLES, readVariables, type ServerFacts } from '../catalog/server.js';
+import { readService } from '../catalog/service.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { TableFacts } from '../catalog/table.js';
+import { keepCommitOrder } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { completeUpTo, LOG_OTHER_NODES, recover } from '../config/remedies.js';
+import { completeUpTo, LOG_OTHER_NODES, recover, setOffset } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 import type { Warn } from '../protocol/warn.js';
 
@@ -20,8 +22,8 @@ export interface Coverage {
 }
 
 /**
- * Checks that inserts into the outbox reach this server's log. Binlog filters, replication filters and
- * `log_replica_updates = OFF` keep them out without a trace. Throws `MYSQL_NOT_LOGGED`.
+ * Checks that inserts into the outbox reach this server's log, in commit order. Binlog filters, replication filters and
+ * `log_replica_updates = OFF` keep them out without a trace. Throws `MYSQL_NOT_LOGGED` or `MYSQL_COMMIT_ORDER`.
  *
  * @param position the last position known to be complete, for the error
  * @param own the server of that position
@@ -60,13 +62,38 @@ export async function checkCoverage(
     throw refuse(table, filter, 'Change the filter and restart the server.');
   }
 
-  const { channels, logsReplicated, isWritable, mayHaveMore } = await readReplication(sql, facts);
+  const { channels, logsReplicated, isWritable, mayHaveMore, reordering } = await readReplication(
+    sql,
+    facts,
+    outboxes === null,
+  );
+  if (facts.inGalera && !logsReplicated)
+    throw refuse(
+      tables[0],
+      'it is a Galera node with log_slave_updates = OFF, so it omits the writes of the other nodes',
+      LOG_OTHER_NODES,
+    );
   if (channels.length > 0 && !logsReplicated) {
     throw refuse(
       tables[0],
       'it is a replica with log_replica_updates = OFF',
       'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
       await mayPass(),
+    );
+  }
+  // A promoted replica has no channel, but its appliers have written the log that follows another server's position.
+  if (reordering !== null && (channels.length > 0 || own !== facts.server)) {
+    const platform = { ...facts, service: await readService(sql, '') };
+    throw new MysqlSourceError(
+      'MYSQL_COMMIT_ORDER',
+      `The server has replicated with parallel appliers and ${reordering} = OFF, so its binlog can have a key's events out of order.${completeUpTo(position)}`,
+      channels.length === 0
+        ? recover()
+        : givingUp(
+            advise`${keepCommitOrder(platform, reordering)} That does not correct the binlog that it has written. If this pipeline has run before and stays with this server, run ${setOffset('now')} and ${strandline('verify', '--repair')} before you start it, to take the unread rows from the table.`,
+            'the unread events whose rows have been deleted',
+          ),
+      { position, transient: (await mayPass()) && own !== facts.server },
     );
   }
   const excluding = tables.flatMap((table) => {
@@ -83,21 +110,11 @@ export async function checkCoverage(
   return {
     end: status.at,
     isReplica: channels.length > 0 || mayHaveMore,
-    warning: warningOf(facts, [...new Set(excluding)], mayHaveMore),
+    warning: warningOf([...new Set(excluding)], mayHaveMore),
   };
 }
 
-function warningOf(
-  { galera }: ServerFacts,
-  filters: readonly string[],
-  mayHaveMore: boolean,
-): Parameters<Warn> | null {
-  // No error, because it works as long as the application writes on this node only.
-  if (galera?.logsOthers === false)
-    return [
-      "Rows inserted on other Galera nodes are not in this node's binlog, and are not delivered.",
-      warning('MYSQL_NOT_LOGGED', LOG_OTHER_NODES),
-    ];
+function warningOf(filters: readonly string[], mayHaveMore: boolean): Parameters<Warn> | null {
   if (filters.length > 0)
     return [
       `The replication filter ${filters.join(' and ')} excludes the outbox: ` +

@@ -1,7 +1,7 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
 import { logsDatabase } from '../catalog/binlog.js';
 import { binlogSettings, hasBinlog, type BinlogSetting } from '../catalog/server.js';
-import { adviceFor, asGrantor, changeSetting, reorderingHazard } from '../config/advice.js';
+import { adviceFor, asGrantor, changeSetting, keepCommitOrder } from '../config/advice.js';
 import { LOG_OTHER_NODES, SHARE_GTIDS } from '../config/remedies.js';
 import { needsSetting } from '../config/requirements.js';
 import type { MysqlFacts } from './facts.js';
@@ -106,9 +106,9 @@ function filtersVerdict({ log, table }: MysqlFacts): Verdict | null {
 function replicaVerdict({ replication, server }: MysqlFacts): Verdict {
   const { logsReplicated, channels, mayHaveMore } = answerOf(replication);
   if (logsReplicated) return pass('log_replica_updates ON');
-  if (channels.length === 0 && server.galera !== null)
-    return warn(
-      'log_slave_updates OFF: rows inserted on other Galera nodes are not delivered',
+  if (channels.length === 0 && server.inGalera)
+    return fail(
+      "log_slave_updates OFF: rows inserted on other Galera nodes are not in this node's binlog",
       LOG_OTHER_NODES,
     );
   if (channels.length === 0 && mayHaveMore) {
@@ -126,15 +126,18 @@ function replicaVerdict({ replication, server }: MysqlFacts): Verdict {
       );
 }
 
-function commitOrderVerdict({ reordering, replication, server, service }: MysqlFacts): Verdict | null {
+function commitOrderVerdict({ replication, server, service }: MysqlFacts): Verdict | null {
   if (server.flavour === 'mariadb') return null;
-  const setting = answerOf(reordering);
+  const { reordering: setting, channels } = answerOf(replication);
   if (setting === null) return pass('as a replica, the server keeps the order of commits');
   const platform = { service, flavour: server.flavour };
-  const { problem, remedy } = reorderingHazard(platform, setting);
-  if (answerOf(replication).channels.length > 0) return fail(problem, remedy);
+  if (channels.length > 0)
+    return fail(
+      `the replica has parallel appliers and ${setting} = OFF, so its binlog can have a key's events out of order`,
+      keepCommitOrder(platform, setting),
+    );
   return warn(
-    `${setting} OFF with parallel appliers: a replica with these settings can log a key's events out of order`,
+    `${setting} OFF with parallel appliers: a replica with these settings can log a key's events out of order, so the pipeline would stop after a failover to it`,
     `On every server that may be promoted: ${changeSetting(platform, setting, 'ON')}`,
   );
 }

@@ -4,7 +4,7 @@ import { errnoOf, MYSQL_TIME_LIMITS, mysqlAccount, type MysqlClient } from '@str
 import { PURGE_VARIABLES, readBinlogStatus } from '../catalog/binlog.js';
 import { isPartitioned } from '../catalog/definitions.js';
 import { readOwnGrants } from '../catalog/privileges.js';
-import { findReordering, readReplicaIds, readReplication, receivesWrites } from '../catalog/replication.js';
+import { readReplicaIds, readReplication, receivesWrites } from '../catalog/replication.js';
 import {
   factsOf,
   readClock,
@@ -100,9 +100,8 @@ export async function collectFacts(
     owner: await owner(),
     grants: await queries.ask(() => readOwnGrants(sql, server)),
     log: await queries.ask(() => readBinlogStatus(sql, server)),
-    replication: await queries.ask(() => readReplication(sql, server)),
+    replication: await queries.ask(() => readReplication(sql, server, config.outboxes.length === 0)),
     receivesWrites: await queries.ask(() => receivesWrites(sql, server)),
-    reordering: await queries.ask(() => findReordering(sql, config.outboxes.length === 0)),
     address: connector.target,
     replicas: await queries.ask(() => readReplicaIds(sql).catch(() => null)),
     prepared: await queries.ask(() => countPrepared(sql)),

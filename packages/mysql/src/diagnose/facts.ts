@@ -23,8 +23,6 @@ export interface MysqlFacts {
   readonly log: Asked<BinlogFilters | null>;
   readonly replication: Asked<Omit<Replication, 'isWritable'>>;
   readonly receivesWrites: Asked<boolean>;
-  /** See `findReordering`. */
-  readonly reordering: Asked<string | null>;
   /** `host:port`, and whether new connections to it keep reaching different servers. */
   readonly address: string;
   readonly isBalanced: boolean;

@@ -10,7 +10,7 @@ import {
 } from '@strandline/core';
 import { CONNECTIONS_WHY, connectionsVerdict } from '@strandline/source-kit';
 import { ADVISED_CONNECTIONS, balanceCheck, MYSQL_TIME_LIMITS } from '@strandline/sql';
-import { isSupported, isWritable, productName } from '../catalog/server.js';
+import { isWritable, productName, whyUnsupported } from '../catalog/server.js';
 import { changeSetting } from '../config/advice.js';
 import type { MysqlFacts } from './facts.js';
 
@@ -19,14 +19,14 @@ export const ADDRESS_CHECK: Check<MysqlFacts> = balanceCheck('mysql-address');
 
 export const SERVER_CHECKS: readonly Check<MysqlFacts>[] = [
   {
-    /** The server is MySQL 8.0, MariaDB 10.6 or newer. */
+    /** The server is MySQL 8.0, MariaDB 10.6 or newer, and has no `binlog_storage_engine`. */
     check: 'mysql-version',
-    why: 'Strandline reads the binlog formats of MySQL 8.0 to 9.x and MariaDB 10.6 to 11.x.',
+    why: 'Strandline reads the binlog formats of MySQL 8.0 to 9.x and MariaDB 10.6 and newer, but not a binlog that a storage engine holds.',
     judge: ({ server, service }: MysqlFacts): Verdict | null => {
-      const name = productName(server);
-      return isSupported(server)
-        ? pass(`${name}${service === null ? '' : ` (${service})`}`)
-        : fail(name, 'Upgrade the server to MySQL 8.0 or MariaDB 10.6, or newer.');
+      const cause = whyUnsupported(server);
+      return cause === null
+        ? pass(`${productName(server)}${service === null ? '' : ` (${service})`}`)
+        : fail(cause.problem, cause.remedy);
     },
   },
   {

@@ -5,8 +5,7 @@ import { readIndexes, readSizes, tableType } from '../catalog/definitions.js';
 import { type Grants, readAccountGrants, readAccountHosts, readOwnGrants } from '../catalog/privileges.js';
 import {
   factsOf,
-  isSupported,
-  productName,
+  whyUnsupported,
   readLogin,
   readVariables,
   SERVER_VARIABLES,
@@ -50,12 +49,9 @@ export async function readServer(sql: MysqlClient, target: string): Promise<Setu
   const reported = factsOf(variables);
   // `10.11.6-MariaDB-log` is shown as `10.11.6`.
   const facts = { ...reported, version: /^[\d.]+/.exec(reported.version)?.[0] ?? reported.version };
-  if (!isSupported(facts))
-    throw new SetupError(
-      'SETUP_SERVER',
-      `The server at ${target} is ${productName(facts)}.`,
-      'Strandline needs MySQL 8.0 or MariaDB 10.6, or newer.',
-    );
+  const cause = whyUnsupported(facts);
+  if (cause !== null)
+    throw new SetupError('SETUP_SERVER', `The server at ${target} is ${cause.problem}.`, cause.remedy);
   const { database, user } = await readLogin(sql);
   const service = await readService(sql, target);
   const keptHours =

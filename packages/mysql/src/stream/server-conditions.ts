@@ -1,4 +1,4 @@
-import type { Hazard, SourceStatus } from '@strandline/core';
+import type { SourceStatus } from '@strandline/core';
 import { pause, unlessAborted } from '@strandline/core/timing';
 import {
   ADDRESS_CHECK_INTERVAL,
@@ -7,10 +7,8 @@ import {
   type MysqlClient,
   type ReachedServer,
 } from '@strandline/sql';
-import { findReordering, readChannels, receivesWrites } from '../catalog/replication.js';
+import { receivesWrites } from '../catalog/replication.js';
 import { readFacts, type ServerFacts } from '../catalog/server.js';
-import { readService } from '../catalog/service.js';
-import { reorderingHazard } from '../config/advice.js';
 import type { MysqlConfig } from '../config/config.js';
 import { createConnector, withSession } from '../connection/connection.js';
 
@@ -23,13 +21,12 @@ interface ServerConditionsOptions {
   readonly waitsFirst?: boolean;
 }
 
-/** Notices when the server that is being read receives no transactions, or applies them out of order. */
+/** Notices when the server that is being read receives no transactions. */
 export class ServerConditions {
   readonly #options: ServerConditionsOptions;
   readonly #closing = new AbortController();
   /** The server that is being read accepts no writes and replicates none. */
   #isReadOnly = false;
-  #reordering: Hazard | undefined;
 
   constructor(options: ServerConditionsOptions) {
     this.#options = options;
@@ -38,8 +35,10 @@ export class ServerConditions {
 
   get conditions(): Pick<SourceStatus, 'readOnly' | 'hazard'> {
     const { connections, address } = this.#options.config.connection;
-    const hazard = connections.seemsBalanced ? balancedAddress(address) : this.#reordering;
-    return { ...(this.#isReadOnly && { readOnly: true }), ...(hazard && { hazard }) };
+    return {
+      ...(this.#isReadOnly && { readOnly: true }),
+      ...(connections.seemsBalanced && { hazard: balancedAddress(address) }),
+    };
   }
 
   close(): void {
@@ -48,18 +47,10 @@ export class ServerConditions {
 
   /** Looks at the server that is being read. After a failure, the last findings stand. */
   async #inspect(): Promise<void> {
-    const { config, current } = this.#options;
-    const { facts, sql } = current();
+    const { facts, sql } = this.#options.current();
     if (sql === null) return;
     try {
       this.#isReadOnly = !(await receivesWrites(sql, facts));
-      const setting = await findReordering(sql, config.outboxes.length === 0);
-      if (setting === null || (await readChannels(sql, facts))?.length === 0) this.#reordering = undefined;
-      else
-        this.#reordering ??= reorderingHazard(
-          { ...facts, service: await readService(sql, config.connection.address) },
-          setting,
-        );
     } catch {
       // The session's owner notices a lost connection.
     }

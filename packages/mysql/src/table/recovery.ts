@@ -18,6 +18,7 @@ const GAPS: Partial<Record<MysqlErrorCode, GapKind>> = {
   MYSQL_POSITION_AHEAD: 'unusable',
   MYSQL_GTID_MODE: 'unusable',
   MYSQL_NOT_LOGGED: 'unusable',
+  MYSQL_COMMIT_ORDER: 'unusable',
   MYSQL_INCIDENT: 'unusable',
   MYSQL_STATEMENT: 'unusable',
   MYSQL_ROW_IMAGE: 'unusable',
