@@ -3,6 +3,9 @@ import { quoted, quotedTable, type Dialect, type TableName } from './dialect.js'
 import { checkExecutor, type Executor } from './executor.js';
 import { privateTable, revokePublic } from './postgres-sql.js';
 
+/** The column that gives the order of the rows when they are read from the table, and not from the log. */
+export const COUNTER = 'seq';
+
 /**
  * Returns the statements that create the table of the `strandline` preset. They have no effect if it exists. On Postgres, a new
  * table gets no privileges for PUBLIC, `anon`, `anonymous` or `authenticated`, whatever the default privileges are.
@@ -26,6 +29,26 @@ export function tableDdl(dialect: Dialect, table: TableName, partitioned = false
 export function migrationDdl(dialect: Dialect, table: TableName): string[] {
   if (dialect !== 'postgres') return tableDdl(dialect, table);
   return [...postgresDdl(table, false, (create) => create), revokePublic(quotedTable(dialect, table))];
+}
+
+/**
+ * The statements that add a counter to a table that exists. The standard table is then the same as a new one.
+ *
+ * Postgres rewrites a table to add an identity column, but not to add one with a constant default, which can then become an identity.
+ * The old rows keep the value 0. MySQL and MariaDB rebuild the table, and number the old rows in the order of its primary key.
+ */
+export function addCounter(
+  dialect: Dialect,
+  table: TableName,
+  { column = COUNTER, partitioned = false } = {},
+): string[] {
+  const alter = `alter table ${quotedTable(dialect, table)}`;
+  if (dialect !== 'postgres')
+    return [`${alter} add column ${mysqlCounter(column)}, add ${mysqlCounterKey(column, partitioned)}`];
+  return [
+    `${alter} add column ${column} bigint not null default 0`,
+    `${alter} alter column ${column} drop default, alter column ${column} add generated always as identity`,
+  ];
 }
 
 /**
@@ -55,6 +78,7 @@ export function restPartition({ schema, name }: TableName): TableName {
  *   characters, and costs the writer more.
  * - `created_at`: the time of the insert, not that of its transaction's beginning, so that a transaction that is open for
  *   days writes where rows are new.
+ * - `seq`: an identity, because a writer needs no privilege on its sequence, and cannot supply a value of its own.
  */
 function postgresDdl(table: TableName, partitioned: boolean, wrap = privateTable): string[] {
   const sql = quotedTable('postgres', table);
@@ -66,6 +90,7 @@ function postgresDdl(table: TableName, partitioned: boolean, wrap = privateTable
     'payload json',
     'headers json',
     'created_at timestamptz not null default clock_timestamp()',
+    `${COUNTER} bigint generated always as identity`,
   ];
   const rest = quotedTable('postgres', restPartition(table));
   if (partitioned)
@@ -73,11 +98,12 @@ function postgresDdl(table: TableName, partitioned: boolean, wrap = privateTable
       wrap(
         `create table if not exists ${sql} (${columns.join(', ')}, primary key (id, created_at)) partition by range (created_at)`,
         sql,
+        COUNTER,
       ),
       wrap(`create table if not exists ${rest} partition of ${sql} default`, rest),
     ];
   return [
-    wrap(`create table if not exists ${sql} (${columns.join(', ')})`, sql),
+    wrap(`create table if not exists ${sql} (${columns.join(', ')})`, sql, COUNTER),
     // For deleting by age. Partitions are dropped instead.
     `create index if not exists ${quoted('postgres', `${table.name}_created_at`)} on ${sql} (created_at)`,
   ];
@@ -93,14 +119,25 @@ function mysqlDdl(table: TableName, partitioned: boolean): string {
     'payload json',
     'headers json',
     'created_at datetime(6) not null default (utc_timestamp(6))',
+    mysqlCounter(COUNTER),
     partitioned ? 'primary key (id, created_at)' : 'primary key (id)',
-    // For deleting by age, and for a start snapshot, which reads by pages.
+    mysqlCounterKey(COUNTER, partitioned),
+    // For deleting by age.
     'key created_at (created_at)',
   ];
   const partitions = partitioned
     ? ` partition by range columns (created_at) (partition ${REST} values less than (maxvalue))`
     : '';
   return `create table if not exists ${quotedTable('mysql', table)} (${columns.join(', ')}) engine = InnoDB${partitions}`;
+}
+
+function mysqlCounter(column: string): string {
+  return `${column} bigint not null auto_increment`;
+}
+
+/** An auto-increment column needs a key. A unique key of a partitioned table would have to include the partitioning columns. */
+function mysqlCounterKey(column: string, partitioned: boolean): string {
+  return `${partitioned ? '' : 'unique '}key ${column} (${column})`;
 }
 
 /** The same on MySQL and MariaDB, where names of partitions are the table's own. */

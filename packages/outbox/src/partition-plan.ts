@@ -22,6 +22,7 @@ export interface PostgresTable {
 
 /**
  * A partition is made beside the table and attached then: that lets inserts go on, which `partition of` would make wait.
+ * It takes the table's counter when it is attached, and must not have one of its own.
  * Rows are not moved out of the partition for the rest, because that would write them to the log a second time.
  */
 export function planPostgres(table: TableName, days: number, found: PostgresTable): PartitionPlan {
@@ -34,7 +35,10 @@ export function planPostgres(table: TableName, days: number, found: PostgresTabl
       const partition = quotedTable('postgres', { schema: table.schema, name: nameOf(day) });
       const range = `from ('${day} 00:00:00+00') to ('${dayAfter(day)} 00:00:00+00')`;
       return [
-        privateTable(`create table if not exists ${partition} (like ${sql} including all)`, partition),
+        privateTable(
+          `create table if not exists ${partition} (like ${sql} including all excluding identity)`,
+          partition,
+        ),
         `alter table ${sql} attach partition ${partition} for values ${range}`,
       ];
     });

@@ -20,13 +20,15 @@ export function doBlock(code: string): string {
 }
 
 /**
- * A statement that takes a table's privileges from PUBLIC, and from the public roles that exist. It is for migrations, and so
+ * A statement that takes the privileges on a table and its sequences from PUBLIC, and from the public roles that exist. It is for migrations, and so
  * has its semicolons as escapes: some tools split a script at each one, as Prisma does with a driver adapter.
  *
  * @param table quoted
  */
 export function revokePublic(table: string): string {
-  const code = `begin ${revoking(postgresLiteral(table))} end`;
+  const name = postgresLiteral(table);
+  const sequences = `(select string_agg(pg_get_serial_sequence(${name}, attname), ', ') from pg_attribute where attrelid = to_regclass(${name}) and not attisdropped)`;
+  const code = `begin ${revoking(`concat_ws(', ', ${name}, ${sequences})`)} end`;
   return `do E'${code.replaceAll(/['\\]/g, '$&$&').replaceAll(';', '\\x3b')}'`;
 }
 
