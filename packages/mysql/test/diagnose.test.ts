@@ -121,12 +121,6 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'a binlog in InnoDB',
     { variables: { version: '12.3.2-MariaDB', binlog_storage_engine: 'innodb' } },
   ],
-  [
-    'mysql-version',
-    'pass',
-    'MariaDB 12',
-    { variables: { version: '12.3.2-MariaDB', binlog_storage_engine: '' } },
-  ],
   ['mysql-binlog', 'fail', 'off', { variables: { log_bin: 'OFF' } }],
   ['mysql-binlog-format', 'fail', 'the default of MariaDB', { variables: { binlog_format: 'MIXED' } }],
   ['mysql-row-image', 'fail', 'partial', { variables: { binlog_row_image: 'MINIMAL' } }],

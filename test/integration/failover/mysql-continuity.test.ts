@@ -448,13 +448,12 @@ describe('a server that does not log the outbox', () => {
     await app.insert(3);
     await replica.catchUp();
     await app.start();
-    const { remedy } = await app.failure('MYSQL_COMMIT_ORDER');
-    expect(remedy).toMatch(/preserve_commit_order.*offsets set now.*verify --repair/);
+    const error = await app.failure('MYSQL_COMMIT_ORDER');
+    expect(error.remedy).toContain('replica_preserve_commit_order');
     await preserve('ON');
-    expect(await app.command('offsets', 'set', 'now', '--yes')).toMatchObject({ code: 0 });
-    expect(await app.command('verify', '--repair', '--yes')).toMatchObject({ code: 0 });
-    await app.deliver(4);
-    expect(app.ids).toEqual([1, 2, 3, 4]);
+    await app.moveAndRepair(error);
+    await app.insert(4);
+    await app.delivered(1, 2, 3, 4);
   }, 120_000);
 
   test('log_replica_updates: the primary continues the offset, and the corrected replica needs a repair', async () => {

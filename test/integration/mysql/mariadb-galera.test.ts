@@ -132,8 +132,7 @@ describe('a Galera node without log_slave_updates', { timeout: 120_000 }, () => 
   const nodes = twoNodes({}, { 'log-slave-updates': 'OFF' });
 
   test('is refused by a first start, and fails doctor', async () => {
-    await using app = await InitProject.create(nodes.a);
-    app.server = nodes.b;
+    await using app = await InitProject.createUnfinished(nodes.b);
     await app.start();
     expect((await app.failure('MYSQL_NOT_LOGGED')).message).toMatch(
       /Galera node with log_slave_updates = OFF/,

@@ -223,6 +223,12 @@ export class InitProject extends InitFolder {
     await this.start();
   }
 
+  /** Moves the offset as the error says, runs the repair that follows, and starts again. */
+  async moveAndRepair(error: StrandlineError): Promise<void> {
+    await this.#run(printed(error.remedy, /`strandline (offsets set.*?)`/));
+    await this.repair(error);
+  }
+
   /** Skips one event with the command that its error prints, and starts again. */
   async skip({ message }: StrandlineError): Promise<void> {
     await this.#run(printed(message, /`strandline (offsets skip [^`]*)`/));
