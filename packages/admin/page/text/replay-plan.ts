@@ -45,7 +45,7 @@ export function planText(dryRun: ReplayResponse, handler: string | undefined): s
         ]),
     ...(plan.includesLater
       ? ['Events that commit until it starts are included, so that the newest comes last.']
-      : []),
+      : ['Later events are left out, so a handler that keeps state can end in an older one.']),
     ...(inbox === undefined ? [] : [inboxText(inbox)]),
     ...(handler === undefined ? [`Live events ${waits}.`] : []),
     ...(incompleteCount > 0

@@ -55,6 +55,16 @@ describe('strandline replay', () => {
     expect(wrote.stderr).toContain(key.map((one) => `--key=${one}`).join(' '));
   });
 
+  test('the plan of a replay of one type says that a key can end in an older state', async () => {
+    const pipeline = new ReplayedPipeline();
+    const { streams, wrote } = keptStreams();
+    void pipeline.started.then(() => {
+      pipeline.completes();
+    });
+    await replay(pipeline.asPipeline, { ...all, type: 'placed' }, streams, never);
+    expect(wrote.stderr).toMatch(/^risk +a key's newest events can be left out/m);
+  });
+
   test('prints the plan on stderr, and a summary on stdout', async () => {
     const pipeline = new ReplayedPipeline();
     const { streams, wrote } = keptStreams();

@@ -69,7 +69,7 @@ async function planAndRun(
   const summary = await dryRun.finished;
   const { plan } = summary;
   if (plan === undefined) return interrupted(options, streams);
-  streams.stderr.write(planText(summary, options.handler));
+  streams.stderr.write(planText(summary, options.handler, 'type' in options));
   await confirm(question, options.yes, streams);
   const running = await start(pipeline, () => open({ plan }), io);
   return running === null ? interrupted(options, streams) : finish(running, options, streams);
@@ -141,7 +141,10 @@ function printSummary(
   options: AnyCommandOptions,
   { stdout }: Streams,
 ): Promise<void> {
-  return written(stdout, options.json === true ? json(summary) : summaryText(summary, options.handler));
+  return written(
+    stdout,
+    options.json === true ? json(summary) : summaryText(summary, options.handler, 'type' in options),
+  );
 }
 
 function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): void {
