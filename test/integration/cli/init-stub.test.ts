@@ -28,3 +28,17 @@ test.each(['strandline.config.ts', 'strandline.config.mjs'])(
     expect(await warnings()).toBe(0);
   },
 );
+
+test('in production, the stub parks events instead of settling them', async () => {
+  await using db = await shop('postgres');
+  await using folder = new CommandFolder();
+  const { table, inserts } = foreignTable('Rails', 'postgres');
+  await db.run(table);
+  expect((await folder.ask(['init', '--url', db.url, '--role', db.role, '--apply'])).code).toBe(0);
+  const run = folder.start(['run', '--dotenv', '.env.strandline'], { env: { NODE_ENV: 'production' } });
+  await run.says('ready');
+  for (const insert of inserts) await db.run(insert);
+  await waitUntil('a key is parked', () => run.stderr.includes('the key is parked'));
+  expect(run.stderr).toContain('still the stub');
+  expect(run.stderr).not.toContain('"msg":"handled"');
+});
