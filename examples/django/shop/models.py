@@ -41,6 +41,25 @@ class JSONText(models.JSONField):
         return value
 
 
+class OutboxCounter(models.BaseConstraint):
+    """Adds the column seq. It is no field, because only the database may write it."""
+
+    def create_sql(self, model, schema_editor):
+        schema_editor.deferred_sql.append('alter table "strandline_outbox" add column seq bigint not null default 0;')
+        schema_editor.deferred_sql.append('alter table "strandline_outbox" alter column seq drop default, alter column seq add generated always as identity (restart with 1000000000000);')
+
+    constraint_sql = create_sql
+
+    def remove_sql(self, model, schema_editor):
+        return "alter table strandline_outbox drop column seq"
+
+    def validate(self, *args, **kwargs):
+        pass
+
+    def __eq__(self, other):
+        return isinstance(other, OutboxCounter)
+
+
 class StrandlineOutbox(models.Model):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, db_default=models.Func(function="gen_random_uuid"))
     key = models.TextField()
@@ -52,3 +71,4 @@ class StrandlineOutbox(models.Model):
     class Meta:
         db_table = "strandline_outbox"
         indexes = [models.Index(fields=["created_at"], name="strandline_outbox_created_at")]
+        constraints = [OutboxCounter(name="strandline_outbox_seq")]

@@ -6,6 +6,9 @@ import { privateTable, revokePublic } from './postgres-sql.js';
 /** The column that gives the order of the rows when they are read from the table, and not from the log. */
 export const COUNTER = 'seq';
 
+/** An added counter continues from here, which tells the values of later inserts from those that the existing rows were given. */
+export const COUNTER_START = 1_000_000_000_000;
+
 /**
  * Returns the statements that create the table of the `strandline` preset. They have no effect if it exists. On Postgres, a new
  * table gets no privileges for PUBLIC, `anon`, `anonymous` or `authenticated`, whatever the default privileges are.
@@ -32,7 +35,8 @@ export function migrationDdl(dialect: Dialect, table: TableName): string[] {
 }
 
 /**
- * The statements that add a counter to a table that exists. The standard table is then the same as a new one.
+ * The statements that add a counter to a table that exists. The standard table then fits the same models as a new one. A row that is
+ * inserted between the two statements counts as an old one.
  *
  * Postgres rewrites a table to add an identity column, but not to add one with a constant default, which can then become an identity.
  * The old rows keep the value 0. MySQL and MariaDB rebuild the table, and number the old rows in the order of its primary key.
@@ -43,11 +47,15 @@ export function addCounter(
   { column = COUNTER, partitioned = false } = {},
 ): string[] {
   const alter = `alter table ${quotedTable(dialect, table)}`;
+  const start = String(COUNTER_START);
   if (dialect !== 'postgres')
-    return [`${alter} add column ${mysqlCounter(column)}, add ${mysqlCounterKey(column, partitioned)}`];
+    return [
+      `${alter} add column ${mysqlCounter(column)}, add ${mysqlCounterKey(column, partitioned)}`,
+      `${alter} auto_increment = ${start}`,
+    ];
   return [
     `${alter} add column ${column} bigint not null default 0`,
-    `${alter} alter column ${column} drop default, alter column ${column} add generated always as identity`,
+    `${alter} alter column ${column} drop default, alter column ${column} add generated always as identity (restart with ${start})`,
   ];
 }
 
@@ -74,23 +82,24 @@ export function restPartition({ schema, name }: TableName): TableName {
 
 /**
  * - `id`: made by us, or by the server for who inserts without one.
+ * - `seq`: an identity, because a writer needs no privilege on its sequence, and cannot supply a value of its own. It precedes `key`,
+ *   which shows that no row is older than it.
  * - `payload`, `headers`: json, which keeps the text that was written and takes any; jsonb changes it, refuses NUL
  *   characters, and costs the writer more.
  * - `created_at`: the time of the insert, not that of its transaction's beginning, so that a transaction that is open for
  *   days writes where rows are new.
- * - `seq`: an identity, because a writer needs no privilege on its sequence, and cannot supply a value of its own.
  */
 function postgresDdl(table: TableName, partitioned: boolean, wrap = privateTable): string[] {
   const sql = quotedTable('postgres', table);
   const id = partitioned ? 'id uuid not null' : 'id uuid primary key';
   const columns = [
     `${id} default gen_random_uuid()`,
+    `${COUNTER} bigint generated always as identity`,
     'key text not null',
     'type text not null',
     'payload json',
     'headers json',
     'created_at timestamptz not null default clock_timestamp()',
-    `${COUNTER} bigint generated always as identity`,
   ];
   const rest = quotedTable('postgres', restPartition(table));
   if (partitioned)
@@ -114,12 +123,12 @@ function mysqlDdl(table: TableName, partitioned: boolean): string {
   const text = 'varchar(255) character set utf8mb4 collate utf8mb4_bin not null';
   const columns = [
     'id char(36) character set ascii collate ascii_bin not null default (uuid())',
+    mysqlCounter(COUNTER),
     `\`key\` ${text}`,
     `type ${text}`,
     'payload json',
     'headers json',
     'created_at datetime(6) not null default (utc_timestamp(6))',
-    mysqlCounter(COUNTER),
     partitioned ? 'primary key (id, created_at)' : 'primary key (id)',
     mysqlCounterKey(COUNTER, partitioned),
     // For deleting by age.
@@ -128,7 +137,7 @@ function mysqlDdl(table: TableName, partitioned: boolean): string {
   const partitions = partitioned
     ? ` partition by range columns (created_at) (partition ${REST} values less than (maxvalue))`
     : '';
-  return `create table if not exists ${quotedTable('mysql', table)} (${columns.join(', ')}) engine = InnoDB${partitions}`;
+  return `create table if not exists ${quotedTable('mysql', table)} (${columns.join(', ')}) engine = InnoDB auto_increment = ${String(COUNTER_START)}${partitions}`;
 }
 
 function mysqlCounter(column: string): string {

@@ -6,7 +6,7 @@ import {
   pgExecutor,
   type Executor,
 } from '@strandline/outbox';
-import { addCounter, migrationDdl } from '@strandline/outbox/internal/ddl';
+import { addCounter, COUNTER_START, migrationDdl } from '@strandline/outbox/internal/ddl';
 import { runSql, testDatabase, testMysqlDatabase } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 
@@ -26,7 +26,7 @@ describe.each([false, true])('partitioned: %s', (partitioned) => {
     const executor = pgExecutor(db.pool);
     const files = `select relname, relfilenode from pg_class where relname like 'strandline\\_outbox%' and relkind in ('r', 'i') order by 1`;
     const shape = `select attname, format_type(atttypid, atttypmod), attnotnull, atthasdef, attidentity from pg_attribute
-      where attrelid = 'strandline_outbox'::regclass and attnum > 0 and not attisdropped order by attnum`;
+      where attrelid = 'strandline_outbox'::regclass and attnum > 0 and not attisdropped order by attname`;
     await createOutbox(executor, { partitioned });
     const created = await runSql(db.url, shape);
     await runSql(db.url, WITHOUT_COUNTER);
@@ -47,12 +47,12 @@ describe.each([false, true])('partitioned: %s', (partitioned) => {
       `set role ${db.name}_writer`,
       `insert into strandline_outbox (key, type, created_at) values ('k', 'first', now() + interval '1 day'), ('k', 'second', now())`,
       'reset role',
-      'select type, seq::int from strandline_outbox order by seq',
+      'select type, seq::float8 from strandline_outbox order by seq',
     );
     expect(rows).toEqual([
       { type: 'old', seq: 0 },
-      { type: 'first', seq: 1 },
-      { type: 'second', seq: 2 },
+      { type: 'first', seq: COUNTER_START },
+      { type: 'second', seq: COUNTER_START + 1 },
     ]);
   });
 
@@ -60,7 +60,7 @@ describe.each([false, true])('partitioned: %s', (partitioned) => {
     await using db = await testMysqlDatabase(kind);
     const executor = mysql2Executor(db.pool, kind);
     const shape = `select column_name, column_type, is_nullable, column_key, extra from information_schema.columns
-      where table_schema = database() order by ordinal_position`;
+      where table_schema = database() order by column_name`;
     await createOutbox(executor, { partitioned });
     const created = await runSql(db.url, shape);
     await runSql(db.url, WITHOUT_COUNTER);
@@ -71,8 +71,12 @@ describe.each([false, true])('partitioned: %s', (partitioned) => {
     expect(await runSql(db.url, shape)).toEqual(created);
     if (partitioned) await createPartitions(executor, { days: 1 });
     await write(executor, 'first', 'second');
-    const rows = await runSql(db.url, 'select type from strandline_outbox order by seq');
-    expect(rows).toEqual([{ type: 'old' }, { type: 'first' }, { type: 'second' }]);
+    const rows = await runSql(db.url, 'select type, seq + 0e0 as seq from strandline_outbox order by seq');
+    expect(rows).toEqual([
+      { type: 'old', seq: 1 },
+      { type: 'first', seq: COUNTER_START },
+      { type: 'second', seq: COUNTER_START + 1 },
+    ]);
   });
 });
 

@@ -64,7 +64,8 @@ describe.each(ALL)('on %s', (kind) => {
   const columnsOf = (name: string) =>
     runSql(
       server.url(name),
-      `select column_name, data_type, is_nullable, column_default, character_maximum_length, datetime_precision from information_schema.columns
+      // Prisma's own migration makes a serial column where ours makes an identity.
+      `select column_name, data_type, is_nullable, case when column_name <> 'seq' then column_default end as column_default, character_maximum_length, datetime_precision from information_schema.columns
        where table_schema in ('public', '${name}') and table_name = 'strandline_outbox' order by 1`,
     );
 
@@ -91,6 +92,14 @@ describe.each(ALL)('on %s', (kind) => {
       running.child.kill('SIGTERM');
       expect(await running.exitCode(), running.stderr).toBe(0);
       expect(running.stdout.match(/^a .*/gm)).toEqual(['a 1', 'a 2']);
+    };
+    const expectCounted = async (name: string): Promise<void> => {
+      const rows = await runSql(
+        server.url(name),
+        "select seq, concat(payload, '') as payload from strandline_outbox o where o.key = 'a' order by seq",
+      );
+      expect(rows.map(({ payload }) => JSON.parse(String(payload)) as unknown)).toEqual([{ n: 1 }, { n: 2 }]);
+      expect(Number(rows[1]?.['seq']) - Number(rows[0]?.['seq'])).toBe(1);
     };
 
     folder.write('.env', `DATABASE_URL=${url}\n`);
@@ -129,6 +138,7 @@ describe.each(ALL)('on %s', (kind) => {
       expect(await storeOf(dev)).toEqual(store);
       await project.write(url);
     });
+    await expectCounted(dev);
     if (isExposed) return;
 
     // In a database that gets the table from the migrations.
@@ -140,10 +150,13 @@ describe.each(ALL)('on %s', (kind) => {
       await project.expectNoChange(next);
       await project.write(next);
     });
+    await expectCounted(staging);
 
     if (project.push === undefined) return;
     await project.push(await create(`${id}test`));
     expect(await columnsOf(`${id}test`)).toEqual(await columnsOf(dev));
+    await project.write(server.url(`${id}test`, 'app'));
+    await expectCounted(`${id}test`);
   }
 
   for (const [id, tool, kinds, open] of TOOLS) {

@@ -57,6 +57,7 @@ class Migration(migrations.Migration):
             options={
                 'db_table': 'strandline_outbox',
                 'indexes': [models.Index(fields=['created_at'], name='strandline_outbox_created_at')],
+                'constraints': [shop.models.OutboxCounter(name='strandline_outbox_seq')],
             },
         ),
     ]

@@ -52,6 +52,7 @@ export {
 } from './steps.js';
 export {
   type OutboxAccess,
+  counterStatements,
   createsOutbox,
   isStandardOutbox,
   OUTBOX_TABLE,

@@ -1,5 +1,5 @@
 /* The table of the preset `strandline`. A set-up creates it if it is missing, but it belongs to the application. */
-import { migrationDdl, tableDdl } from '@strandline/outbox/internal/ddl';
+import { addCounter, migrationDdl, tableDdl } from '@strandline/outbox/internal/ddl';
 import { printableSql, type QualifiedName } from '@strandline/sql';
 import type { Choice } from './choice.js';
 import type { ServerKind } from './facts.js';
@@ -43,6 +43,11 @@ export function outboxTableSteps(flavour: ServerKind, table: QualifiedName): Ste
 /** The statements that create it in the application's own migration. */
 export function outboxMigration(flavour: ServerKind, table: QualifiedName): string[] {
   return migrationDdl(flavour, table).map((sql) => `${flavour === 'postgres' ? printableSql(sql) : sql};`);
+}
+
+/** The statements that add a counter to a table that exists. */
+export function counterStatements(...request: Parameters<typeof addCounter>): string[] {
+  return addCounter(...request).map((sql) => `${request[0] === 'postgres' ? printableSql(sql) : sql};`);
 }
 
 /** Whether the step is one of `outboxTableSteps`. */

@@ -1,4 +1,26 @@
+import { counterStatements, OUTBOX_TABLE, type ServerKind } from '@strandline/source-kit/setup';
 import type { SchemaTool } from './tool.js';
+
+/** Django writes every field, and lets the database number only a primary key. A constraint is in the migrations, and in no query. */
+function counterClass(flavour: ServerKind): string {
+  const statements = counterStatements(flavour, { schema: null, name: OUTBOX_TABLE });
+  return `class OutboxCounter(models.BaseConstraint):
+    """Adds the column seq. It is no field, because only the database may write it."""
+
+    def create_sql(self, model, schema_editor):
+${statements.map((sql) => `        schema_editor.deferred_sql.append('${sql}')`).join('\n')}
+
+    constraint_sql = create_sql
+
+    def remove_sql(self, model, schema_editor):
+        return "alter table strandline_outbox drop column seq"
+
+    def validate(self, *args, **kwargs):
+        pass
+
+    def __eq__(self, other):
+        return isinstance(other, OutboxCounter)`;
+}
 
 /** Django's JSONField is jsonb, and parses the text that its driver returns for jsonb. A json value arrives parsed. */
 const POSTGRES = `import uuid
@@ -14,6 +36,9 @@ class JSONText(models.JSONField):
         return value
 
 
+${counterClass('postgres')}
+
+
 class StrandlineOutbox(models.Model):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, db_default=models.Func(function="gen_random_uuid"))
     key = models.TextField()
@@ -24,7 +49,8 @@ class StrandlineOutbox(models.Model):
 
     class Meta:
         db_table = "strandline_outbox"
-        indexes = [models.Index(fields=["created_at"], name="strandline_outbox_created_at")]`;
+        indexes = [models.Index(fields=["created_at"], name="strandline_outbox_created_at")]
+        constraints = [OutboxCounter(name="strandline_outbox_seq")]`;
 
 /** Django's UUIDField would be stored without hyphens, unlike the ids of other writers. */
 const MYSQL = `import uuid
@@ -37,6 +63,9 @@ class UUIDText(models.CharField):
         return "char(36)"
 
 
+${counterClass('mysql')}
+
+
 class StrandlineOutbox(models.Model):
     id = UUIDText(primary_key=True, max_length=36, db_collation="ascii_bin", default=uuid.uuid4, db_default=models.Func(function="uuid"))
     key = models.CharField(max_length=255, db_collation="utf8mb4_bin")
@@ -47,7 +76,8 @@ class StrandlineOutbox(models.Model):
 
     class Meta:
         db_table = "strandline_outbox"
-        indexes = [models.Index(fields=["created_at"], name="created_at")]`;
+        indexes = [models.Index(fields=["created_at"], name="created_at")]
+        constraints = [OutboxCounter(name="strandline_outbox_seq")]`;
 
 /** Django compares its models with its migrations and not with the database, so it never drops an unknown table. */
 export const django: SchemaTool = {

@@ -6,10 +6,11 @@ function postgresModel(schema: string): string {
   const [maker, table] =
     schema === 'public' ? ['pgTable', 'pgTable'] : ['pgSchema', `pgSchema(${JSON.stringify(schema)}).table`];
   return `import { sql } from 'drizzle-orm';
-import { index, json, ${maker}, text, timestamp, uuid } from 'drizzle-orm/pg-core';
+import { bigint, index, json, ${maker}, text, timestamp, uuid } from 'drizzle-orm/pg-core';
 
 export const strandlineOutbox = ${table}('strandline_outbox', {
   id: uuid('id').primaryKey().defaultRandom(),
+  seq: bigint('seq', { mode: 'number' }).generatedAlwaysAsIdentity(),
   key: text('key').notNull(),
   type: text('type').notNull(),
   payload: json('payload'),
@@ -22,10 +23,11 @@ export const strandlineOutbox = ${table}('strandline_outbox', {
 function mysqlModel(hasCollations: boolean): string {
   const binary = (set: string): string => (hasCollations ? `.charSet('${set}').collate('${set}_bin')` : '');
   return `import { sql } from 'drizzle-orm';
-import { char, datetime, index, json, mysqlTable, varchar } from 'drizzle-orm/mysql-core';
+import { bigint, char, datetime, index, json, mysqlTable, varchar } from 'drizzle-orm/mysql-core';
 
 export const strandlineOutbox = mysqlTable('strandline_outbox', {
   id: char('id', { length: 36 })${binary('ascii')}.primaryKey().default(sql\`(uuid())\`),
+  seq: bigint('seq', { mode: 'number' }).notNull().autoincrement().unique('seq'),
   key: varchar('key', { length: 255 })${binary('utf8mb4')}.notNull(),
   type: varchar('type', { length: 255 })${binary('utf8mb4')}.notNull(),
   payload: json('payload'),

@@ -1,7 +1,9 @@
 import { sqlText, type Project, type SchemaTool } from './tool.js';
 
+/** With `@ignore`, the client neither writes nor reads the counter. */
 const POSTGRES = `model StrandlineOutbox {
   id        String   @id @default(dbgenerated("gen_random_uuid()")) @db.Uuid
+  seq       BigInt   @default(autoincrement()) @ignore
   key       String
   type      String
   payload   Json?    @db.Json
@@ -15,6 +17,7 @@ const POSTGRES = `model StrandlineOutbox {
 /** Prisma compares a default's text with the server's, which it reads in parentheses. It does not compare collations. */
 const MYSQL = `model StrandlineOutbox {
   id        String   @id @default(dbgenerated("(uuid())")) @db.Char(36)
+  seq       BigInt   @unique(map: "seq") @default(autoincrement()) @ignore
   key       String   @db.VarChar(255)
   type      String   @db.VarChar(255)
   payload   Json?
@@ -27,6 +30,7 @@ const MYSQL = `model StrandlineOutbox {
 
 const VERSION_8 = `model StrandlineOutbox {
   id        Uuid                   @id(map: "strandline_outbox_pkey") @default(sql\`gen_random_uuid()\`)
+  seq       BigInt                 @default(autoincrement())
   key       String
   type      String
   payload   Json?
