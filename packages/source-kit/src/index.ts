@@ -80,7 +80,14 @@ export { Pending, PENDING_LIMITS, visibilityDelay } from './stream/pending.js';
 export { withReadOptions } from './stream/read-options.js';
 export { Reconnector, START_OVER_DELAY, StartOverError } from './stream/retries.js';
 export { CombinedSession } from './table/combined-session.js';
-export { insertionOrder, NOT_A_TIME, type OrderCandidate } from './table/insertion-order.js';
+export { insertionOrder } from './table/insertion-order.js';
+export {
+  knownOrder,
+  NO_ORDER,
+  NOT_A_TIME,
+  type KnownOrder,
+  type OrderCandidate,
+} from './table/known-order.js';
 export { orderedRows, rowDates, tableSize, tableStamp, type OrderedTable } from './table/order-columns.js';
 export { orderProblem, type SortedRow } from './table/order-problem.js';
 export {

@@ -2,6 +2,7 @@ import { hasIdPath, tableNameOf, type OutboxTable } from '@strandline/source-kit
 import { backquoteTable, mysqlErrorKind, readableTable, type MysqlClient } from '@strandline/sql';
 import type { MysqlOutbox } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
+import { queryRows } from '../connection/connection.js';
 import { Charsets } from './charsets.js';
 import {
   isBaseTable,
@@ -47,6 +48,8 @@ export interface TableFacts {
   readonly uniqueKeys: readonly (readonly string[])[];
   readonly autoIncrement: boolean;
   readonly autoIncrementColumn?: string | undefined;
+  /** The auto-increment column, if the server counts in steps of 1. Servers that take writes side by side use larger ones. */
+  readonly counter?: string | undefined;
   /** The server compares table names without regard to case (lower_case_table_names). */
   readonly ignoresCase: boolean;
 }
@@ -131,9 +134,15 @@ export async function describeTable(
     ),
     autoIncrement: counter !== undefined,
     autoIncrementColumn: counter?.name,
+    counter: counter !== undefined && (await countsByOne(sql)) ? counter.name : undefined,
     ignoresCase,
     writers: shared?.writers ?? (await OutboxWriters.read(sql, [spelled])),
   };
+}
+
+async function countsByOne(sql: MysqlClient): Promise<boolean> {
+  const [row] = await queryRows(sql, 'select @@global.auto_increment_increment as step');
+  return Number(row?.['step']) === 1;
 }
 
 async function readDefinition(

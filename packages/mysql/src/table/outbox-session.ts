@@ -276,7 +276,7 @@ function contextOf({ position, transaction: recorded }: RowReference): Transacti
 }
 
 function candidateOf({ name, type }: ColumnType, counter: string | undefined): OrderCandidate {
-  if (name === counter) return { name, kind: 'serial' };
+  if (name === counter) return { name, kind: 'counter' };
   if (isSerial(type)) return { name, kind: 'integer' };
   return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
 }

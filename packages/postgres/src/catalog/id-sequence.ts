@@ -1,18 +1,9 @@
 import { postgresLiteral } from '@strandline/sql';
 import type pg from 'pg';
-import type { MappedTable } from './table.js';
+import { SEQUENCES, type MappedTable } from './table.js';
 
 /** The oids of int8, int2, int4 and numeric. */
 const INTEGER_TYPES: ReadonlySet<number> = new Set([20, 21, 23, 1_700]);
-
-/** A subquery: the sequences of pg_attribute `a`, which is an identity or has them in its default. */
-export const SEQUENCES = `(
-  select objid from pg_depend
-  where classid = 'pg_class'::regclass and refclassid = 'pg_class'::regclass
-    and refobjid = a.attrelid and refobjsubid = a.attnum
-  union all
-  select d.refobjid from pg_attrdef f join pg_depend d on d.classid = 'pg_attrdef'::regclass and d.objid = f.oid
-  where f.adrelid = a.attrelid and f.adnum = a.attnum and d.refclassid = 'pg_class'::regclass)`;
 
 export function hasIntegerId({ table, outbox }: MappedTable): boolean {
   return table.columns.some(({ name, typeOid }) => name === outbox.id && INTEGER_TYPES.has(typeOid));

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { SEQUENCES } from './id-sequence.js';
+import { SEQUENCES } from './table.js';
 import { selectRows } from './query.js';
 
 export interface ColumnSupport {

@@ -20,6 +20,8 @@ export interface TableDescription {
   readonly child: string | null;
   /** In table order, including dropped columns. */
   readonly columns: readonly ColumnDescription[];
+  /** The columns of each unique index that covers all rows. */
+  readonly uniqueColumns: readonly (readonly string[])[];
 }
 
 export interface ColumnFacts {
@@ -31,13 +33,15 @@ export interface ColumnFacts {
   readonly isGenerated?: boolean;
   /** A sequence gives it its values. */
   readonly isSerial?: boolean;
+  /** That sequence hands out one value at a time, in ascending order. */
+  readonly isCounter?: boolean;
+  readonly isNullable?: boolean;
 }
 
 export interface ColumnDescription extends Required<ColumnFacts> {
   /** The base type with its modifier, such as `character varying(255)`. */
   readonly baseType: string;
   readonly isDropped: boolean;
-  readonly isNullable: boolean;
   readonly isPrimary: boolean;
   /** False for a generated column that this server cannot publish. */
   readonly isPublishable: boolean;
@@ -49,6 +53,7 @@ export interface TableFacts extends Pick<TableDescription, 'oid' | 'name' | 'sql
   /** The columns that the log has, in order. Generated ones are left out unless the mapping uses one. */
   readonly columns: readonly ColumnFacts[];
   readonly primaryKey: readonly string[];
+  readonly uniqueColumns?: TableDescription['uniqueColumns'];
   /** The names of the same columns, with null in place of each one that was dropped. */
   readonly layout: readonly (string | null)[];
 }
@@ -73,8 +78,19 @@ export const HAS_DATA = `(pg_relation_size(c.oid) > 0
 export const LEAVES = `(
   select c.oid where c.relkind <> 'p' union select relid::oid from pg_partition_tree(c.oid) where isleaf)`;
 
+/** A subquery: the sequences of pg_attribute `a`, which is an identity or has them in its default. */
+export const SEQUENCES = `(
+  select objid from pg_depend
+  where classid = 'pg_class'::regclass and refclassid = 'pg_class'::regclass
+    and refobjid = a.attrelid and refobjsubid = a.attnum
+  union all
+  select d.refobjid from pg_attrdef f join pg_depend d on d.classid = 'pg_attrdef'::regclass and d.objid = f.oid
+  where f.adrelid = a.attrelid and f.adnum = a.attnum and d.refclassid = 'pg_class'::regclass)`;
+
 // format_type gets -1 and not null: `character` and `bit` mean one character and one bit to a cast, `bpchar` and `"bit"`
 // any number. Postgres 18 can publish stored generated columns, and no version publishes virtual ones.
+// A session that caches a sequence uses its values long after they were taken. An increment above 1 is the sign of an
+// application that does the same, as Hibernate does.
 // `limit 1` keeps the planner's cost estimate low, because a high one triggers JIT compilation.
 const COLUMNS = `
   select attname as name, format_type(atttypid, -1) as "typeName", base.oid::int8 as "typeOid",
@@ -83,8 +99,10 @@ const COLUMNS = `
     attgenerated = '' or attgenerated = 's' and current_setting('server_version_num')::int >= 180000 as "isPublishable",
     attidentity <> '' or exists (select from pg_attrdef
       where adrelid = attrelid and adnum = attnum and pg_get_expr(adbin, adrelid) like 'nextval(%') as "isSerial",
+    exists (select from pg_sequence where seqrelid in ${SEQUENCES} and seqincrement = 1 and seqcache = 1 and not seqcycle)
+      as "isCounter",
     exists (select from pg_index where indrelid = attrelid and indisprimary and attnum = any (indkey)) as "isPrimary"
-  from pg_attribute left join lateral (
+  from pg_attribute a left join lateral (
     with recursive chain (oid, mod) as (
       select atttypid, atttypmod union all select y.typbasetype, y.typtypmod from chain join pg_type y using (oid))
     select oid, mod from chain join pg_type y using (oid) where y.typtype <> 'd' limit 1) base on true
@@ -97,7 +115,9 @@ const TABLES = `
     array(select format('%I.%I', pn.nspname, p.relname) from pg_class p join pg_namespace pn on pn.oid = p.relnamespace
       where p.oid = any (c.oid || array${LEAVES}) and (p.relpersistence <> 'p' or p.relkind = 'f') order by 1) as unlogged,
     (select min(inhrelid::regclass::text) from pg_inherits where inhparent = c.oid and c.relkind = 'r') as child,
-    (select coalesce(json_agg(one), '[]') from (${COLUMNS}) one) as columns
+    (select coalesce(json_agg(one), '[]') from (${COLUMNS}) one) as columns,
+    (select coalesce(json_agg(array(select attname from pg_attribute where attrelid = indrelid and attnum = any (indkey[:indnkeyatts - 1]))), '[]')
+      from pg_index where indrelid = c.oid and indisunique and indisvalid and indpred is null and indexprs is null) as "uniqueColumns"
   from pg_class c join pg_namespace n on n.oid = c.relnamespace`;
 
 /** Describes, in one query, the relations that meet a condition on pg_class `c` and pg_namespace `n`. */
@@ -197,6 +217,7 @@ export function tableFacts(table: TableDescription, outbox: OutboxTable): TableF
     sqlName,
     partitioned: table.kind === 'partitioned',
     primaryKey: primaryKeyOf(columns),
+    uniqueColumns: table.uniqueColumns,
     layout: columns.map((column) => (column.isDropped ? null : column.name)),
     columns: columns.filter(({ isDropped }) => !isDropped),
   };

@@ -272,7 +272,7 @@ export class PostgresOutboxSession implements OutboxSession {
     const { columns, primaryKey } = this.#facts;
     const column = columns.find(({ name }) => name === this.#outbox.id && primaryKey.join() === name);
     return (
-      column !== undefined && !hasIdPath(this.#outbox) && /serial|integer/.test(candidateOf(column).kind)
+      column !== undefined && !hasIdPath(this.#outbox) && /counter|integer/.test(candidateOf(column).kind)
     );
   }
 
@@ -451,7 +451,7 @@ function idLists(id: string, from: string): string {
 
 function candidateOf({ name, typeName, isSerial }: TableFacts['columns'][number]): OrderCandidate {
   if (/^(smallint|integer|bigint)$/.test(typeName))
-    return { name, kind: isSerial === true ? 'serial' : 'integer' };
+    return { name, kind: isSerial === true ? 'counter' : 'integer' };
   return { name, kind: typeName.startsWith('timestamp') ? 'time' : 'other' };
 }
 

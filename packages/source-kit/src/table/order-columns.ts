@@ -1,7 +1,8 @@
 import type { OrderedRows, TableSize, TableStamp } from '@strandline/core';
 import { describeField } from '../options/outbox-field.js';
 import { hasIdPath, type OutboxTable } from '../options/outbox-options.js';
-import { insertionOrder, isCreationTime, named, type OrderCandidate } from './insertion-order.js';
+import { insertionOrder, named } from './insertion-order.js';
+import { isCreationTime, type OrderCandidate } from './known-order.js';
 
 interface OrderColumn extends OrderCandidate {
   /** Its default is a counter that hands out one value at a time. */

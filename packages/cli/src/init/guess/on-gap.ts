@@ -73,7 +73,7 @@ export function deletionSign(table: TableFacts): string | null {
 }
 
 function candidateOf({ name, type, isSerial }: ColumnFacts): OrderCandidate {
-  if (kindOf(type) === 'integer') return { name, kind: isSerial === true ? 'serial' : 'integer' };
+  if (kindOf(type) === 'integer') return { name, kind: isSerial === true ? 'counter' : 'integer' };
   return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
 }
 
