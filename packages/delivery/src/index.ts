@@ -8,6 +8,7 @@ export {
   rangesInLog,
   relationTo,
 } from './checkpoint/log-relation.js';
+export { saveMove } from './checkpoint/move.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
 export {
   askSource,

@@ -274,12 +274,6 @@ export const EXEMPTIONS = {
       'A repair cannot order the dead letter of a lost commit, because its row is gone, so rows that the repair repeats can arrive after it.',
     neededBy: ['projections', 'a repair repeated a row behind the dead letter of a lost commit'],
   },
-  restoredSetOffset: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      'But an offset that you have set overrides the checkpoint, also when a restore of the offset store brings it back.',
-    neededBy: ['recovery', 'a restore brought back an offset that an operator had set'],
-  },
   unnoticedRestore: {
     page: 'docs/reference/promises.md',
     sentence:

@@ -730,8 +730,20 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a lost offset is taken for a reset',
     file: 'delivery/checkpoint/progress.js',
-    line: '(await config.offsets.replaced(name)) !== null)',
+    line: 'isPendingReset(await config.offsets.replaced(name), owner))',
     becomes: 'true)',
+  },
+  {
+    name: 'a restore of the offset store brings back a move',
+    file: 'delivery/checkpoint/progress.js',
+    line: 'return later > 0 ||',
+    becomes: 'return (later > 0 && revision > 0) ||',
+  },
+  {
+    name: 'a move in an emptied offset store is taken for an old one',
+    file: 'delivery/checkpoint/move.js',
+    line: 'if ((read?.epoch ?? 0) >= epoch)',
+    becomes: 'if (true)',
   },
   {
     name: 'the settled ranges survive a restore of the SQL store',

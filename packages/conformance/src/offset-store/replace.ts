@@ -99,6 +99,16 @@ export function replaceCases(each: Each): void {
     assert.deepEqual(await store.load('shop'), next(first, {}));
   });
 
+  each('replaced has the epoch of a reset until the next claim', async (_, store) => {
+    const owner = await store.claim('shop', seed);
+    await store.replace('shop', owner, null);
+    // The field is optional.
+    const { resetEpoch = owner.epoch + 1 } = (await store.replaced('shop')) ?? {};
+    assertOrder(resetEpoch, '>', owner.epoch);
+    assertOrder((await store.claim('shop', seed)).epoch, '>', resetEpoch);
+    assert.equal((await store.replaced('shop'))?.resetEpoch, undefined);
+  });
+
   each('replace creates an offset where there is none', async (_, store) => {
     assert.equal(await store.replace('shop', null, change), 'replaced');
     assertFields(await store.load('shop'), change);

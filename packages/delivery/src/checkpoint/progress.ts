@@ -6,6 +6,7 @@ import {
   type Offset,
   type OffsetChange,
   type OperationCheckpoints,
+  type ReplacedOffset,
   type StoredCheckpoint,
   type StoredOwner,
 } from '@strandline/core';
@@ -48,7 +49,7 @@ export function checkpointsOf(config: ProgressConfig): CheckpointStore | undefin
 }
 
 /**
- * Reads both stores, and decides as `progressOf` does. An offset that an operator has reset does not count as lost. Five functions add
+ * Reads both stores, and decides as `progressOf` does. A reset that has yet to be applied does not count as a lost offset. Five functions add
  * facts that those two records lack, and each changes one part: `withReserved` and `withMoveBack` the checkpoint's position,
  * `unlessForked` the identity, and `resumingOn` and `unlessUndone` the settled ranges.
  */
@@ -65,11 +66,21 @@ export async function loadProgress(config: ProgressConfig): Promise<ClaimedProgr
   );
   const isGone = saved === null && (owner !== null || (await config.environment?.hasPlainName()) === true);
   const nowhere = { saved, owner, offset: null, server: null };
-  if (isGone && (await config.offsets.replaced(name)) !== null) return { ...nowhere, behind: null };
+  if (isGone && isPendingReset(await config.offsets.replaced(name), owner))
+    return { ...nowhere, behind: null };
   if (isGone && owner === null) return { ...nowhere, behind: 'offset store' };
   const progress = await unlessForked(config, progressOf(saved, owner));
   const resumed = resumingOn(saved && (await serverFor(config, saved)), progress);
   return unlessUndone(config, resumed);
+}
+
+function isPendingReset(replaced: ReplacedOffset | null, owner: StoredOwner | null): boolean {
+  return replaced !== null && (replaced.resetEpoch ?? Infinity) > checkpointEpoch(owner);
+}
+
+/** The epoch of the owner that wrote the checkpoint; 0 if there is none. */
+export function checkpointEpoch(owner: StoredOwner | null): number {
+  return owner?.checkpoint ? parseCheckpointId(owner.checkpoint.id).epoch : 0;
 }
 
 /**
@@ -137,7 +148,7 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
  * | ---------------- | ------------------------------- | -------------------------------------- | ---------- | ------- | ------------ |
  * | (no offset)      | no owner                        | the first start                        | nowhere    |         |              |
  * | (no offset)      | an owner                        | the offset is lost                     | checkpoint | none    | offset store |
- * | no checkpoint    | a later owner's, after a commit | a snapshot from before the SQL store   | checkpoint | none    | offset store |
+ * | no checkpoint    | a later owner's                 | a restore has brought back an old move | checkpoint | none    | offset store |
  * | no checkpoint    | anything else                   | an operator, a repair or 0.2.0 set it  | offset     | kept    |              |
  * | checkpoint A     | A                               | the normal case                        | offset     | kept    |              |
  * | checkpoint A     | B, written directly after A     | a crash between the two writes         | checkpoint | kept    |              |
@@ -146,7 +157,8 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
  * | checkpoint A     | none, and a later owner than A's | 0.2.0 has claimed, which removes it   | offset     | kept    |              |
  * | checkpoint A     | none, and no such owner         | it is empty, or another database       | offset     | kept    | SQL store    |
  *
- * `requireProgress` refuses the last row. In the second, an owner that has no checkpoint gives no position.
+ * `requireProgress` refuses the last row. In the second, an owner that has no checkpoint gives no position. The third row is why a
+ * move applies once: see `move.ts`. It also fits an offset from before the pipeline had a SQL store.
  */
 export function progressOf(saved: Offset | null, owner: StoredOwner | null): SavedProgress {
   const named = recordsOf(saved?.identity ?? {}).checkpoint;
@@ -157,11 +169,9 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     return { ...found, offset: checkpoint && atCheckpoint(checkpoint, owner.epoch), behind: 'offset store' };
   }
   if (named === undefined) {
-    const isOld =
-      checkpoint !== null && saved.revision > 0 && parseCheckpointId(checkpoint.id).epoch > saved.epoch;
-    if (!isOld) return { ...found, behind: null };
-    // A claim raises the epoch. It stores this older id, so that the offset still shows its age afterwards.
-    const identity = withRecords(saved.identity, { checkpoint: checkpointId(saved.epoch, saved.revision) });
+    if (!isSuperseded(saved, owner)) return { ...found, behind: null };
+    // A claim raises the epoch. It stores an id that is older than any, so that the offset still shows its age afterwards.
+    const identity = withRecords(saved.identity, { checkpoint: checkpointId(0, 0) });
     return progressOf({ ...saved, identity }, owner);
   }
   // Only an owner names a checkpoint, even if a claim has had to create the offset again.
@@ -185,6 +195,17 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     { checkpoint: checkpoint.id, historyMark },
   );
   return { ...found, offset: { ...offset, identity: newest, watermark, completed }, behind: 'SQL store' };
+}
+
+/**
+ * Whether the checkpoint is newer than an offset that names none. The owner that claims a move writes a checkpoint before it saves the
+ * offset. If it crashes in between, both have one epoch, and the move still applies with its ranges. A checkpoint that follows another
+ * shows that the owner did save the offset.
+ */
+function isSuperseded({ epoch, revision }: Offset, owner: StoredOwner | null): boolean {
+  if (!owner?.checkpoint) return false;
+  const later = checkpointEpoch(owner) - epoch;
+  return later > 0 || (later === 0 && revision === 0 && owner.checkpoint.follows !== null);
 }
 
 export function resumingOn(server: string | null, progress: SavedProgress): ClaimedProgress {

@@ -1,5 +1,6 @@
 import type { OpenRequest } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import { saveMove } from './move.js';
 import { checkpointsOf } from './progress.js';
 
 /**
@@ -16,5 +17,5 @@ export async function resetForSnapshot(
   if (offsets.isVolatile !== true || source.repeatsSnapshot === undefined) return;
   if ((await offsets.load(name)) !== null || (await offsets.replaced(name)) !== null) return;
   if (((await checkpointsOf(config)?.load(name)) ?? null) === null) return;
-  if (await source.repeatsSnapshot(request)) await offsets.replace(name, null, null);
+  if (await source.repeatsSnapshot(request)) await saveMove(config, null, null);
 }

@@ -1,5 +1,6 @@
 import { compareIdentities, parseIdentity, type Offset, type SourceIdentity } from '@strandline/core';
 import { isSameLog } from '../checkpoint/log-relation.js';
+import { progressOf } from '../checkpoint/progress.js';
 import { fenceOf, formerAddresses } from '../support/fence.js';
 import { decodeProgress, isOfReplay, ownersOf, recordsOf, withRecords } from '../support/progress.js';
 import type { Decision } from './decide.js';
@@ -17,7 +18,9 @@ export async function moveOffset(around: Surroundings, decision: Decision, scope
   await goBack(around, decision, name);
   await restartReplays(around, decision, scope);
   for (let saved = await offsets.load(name); saved !== null; saved = await offsets.load(name)) {
-    if (await assign(around, decision, name, saved)) return;
+    // The claim raises the epoch, which must not make an old move look new.
+    const marked = progressOf(saved, decision.stored.owner).saved ?? saved;
+    if (await assign(around, decision, name, marked)) return;
     request.signal.throwIfAborted();
   }
 }

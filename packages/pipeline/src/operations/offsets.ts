@@ -17,6 +17,7 @@ import {
   rangesInLog,
   recordsOf,
   replacing,
+  saveMove,
   withSettledAhead,
   type OperationsContext,
   type PipelineConfig,
@@ -236,7 +237,7 @@ export class OffsetOperations implements OffsetClient {
   }
 
   async #save(name: string, read: Offset | null, by: OffsetChange | null): Promise<void> {
-    if ((await this.#context.offsets.replace(name, read, by)) === 'replaced') return;
+    if ((await saveMove({ ...this.#config, name }, read, by)) === 'replaced') return;
     throw new PipelineError(
       'PIPELINE_OFFSET_MOVED',
       `Another process changed the offset of the pipeline ${name} during this command. Nothing was changed.`,

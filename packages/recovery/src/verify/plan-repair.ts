@@ -7,6 +7,7 @@ import {
   repairOf,
   repairPosition,
   replacing,
+  saveMove,
   type RepairPosition,
 } from '@strandline/delivery';
 import { HistoryNotes } from '../history/notes.js';
@@ -276,16 +277,18 @@ async function noteGaps(
  * the gap notes of a repair that another process has begun meanwhile.
  */
 async function confirmOffset({ offsets, pipeline }: VerifyContext, { saved }: CheckedOffset): Promise<void> {
-  if (!isDeepStrictEqual(await offsets.load(pipeline), saved)) throw offsetMoved(pipeline);
+  const now = await offsets.load(pipeline);
+  // `progressOf` may have marked the identity of an old move.
+  if (!isDeepStrictEqual(now && { ...now, identity: saved?.identity }, saved)) throw offsetMoved(pipeline);
 }
 
 async function replaceOffset(
-  { offsets, pipeline }: VerifyContext,
+  { config, pipeline }: VerifyContext,
   { saved }: CheckedOffset,
   { identity, watermark, completed }: OffsetChange,
 ): Promise<void> {
   const by = { identity: replacing(saved, identity), watermark, completed };
-  if ((await offsets.replace(pipeline, saved, by)) !== 'replaced') throw offsetMoved(pipeline);
+  if ((await saveMove(config, saved, by)) !== 'replaced') throw offsetMoved(pipeline);
 }
 
 function offsetMoved(pipeline: string): Error {

@@ -99,7 +99,7 @@ class FileOffsets implements OffsetStore {
   }
 
   replaced(pipeline: string): Promise<ReplacedOffset | null> {
-    return this.#serialized(pipeline, (files) => readReplaced(files.directory, pipeline));
+    return this.#serialized(pipeline, (files) => readReplaced(files, pipeline));
   }
 
   remove(pipeline: string): Promise<void> {

@@ -96,7 +96,11 @@ class MemoryOffsets implements PipelineOffsets {
   }
 
   replaced(pipeline: string): Promise<ReplacedOffset | null> {
-    return this.#run(pipeline, () => this.#records.replaced.get(pipeline) ?? null);
+    return this.#run(pipeline, () => {
+      const replaced = this.#records.replaced.get(pipeline) ?? null;
+      const resetEpoch = this.#records.resetAt.get(pipeline);
+      return replaced === null || resetEpoch === undefined ? replaced : { ...replaced, resetEpoch };
+    });
   }
 
   remove(pipeline: string): Promise<void> {

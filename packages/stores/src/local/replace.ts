@@ -37,10 +37,13 @@ export async function replace(
   return 'replaced';
 }
 
-export async function readReplaced(directory: string, pipeline: string): Promise<ReplacedOffset | null> {
-  const file = fileOfReplaced(directory);
+export async function readReplaced(files: EpochFiles, pipeline: string): Promise<ReplacedOffset | null> {
+  const file = fileOfReplaced(files.directory);
   const text = await readText(file);
-  return text === undefined ? null : decodeReplaced(text, pipeline, file);
+  if (text === undefined) return null;
+  const replaced = decodeReplaced(text, pipeline, file);
+  if ((await newestOffset(files, pipeline)) !== null) return replaced;
+  return { ...replaced, resetEpoch: (await files.list()).saved[0] ?? 0 };
 }
 
 /** Returns the newest epoch, once its offset is written or its owner is presumed dead. */

@@ -49,7 +49,10 @@ export function decodeReplaced(hash: OffsetHash, key: string, store: string): Re
   if (hash.replaced === undefined || hash.replaced === null) return null;
   const parsed = replaced.safeParse(hash.replaced);
   if (!parsed.success) throw unreadableField('replaced', key, store);
-  return parsed.data;
+  if (hash.vacant !== 'reset') return parsed.data;
+  const epoch = counter.safeParse(hash.epoch);
+  if (!epoch.success) throw unreadableField('epoch', key, store);
+  return { ...parsed.data, resetEpoch: epoch.data };
 }
 
 export function encodeIdentity(identity: SourceIdentity): string {

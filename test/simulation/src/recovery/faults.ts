@@ -145,14 +145,13 @@ export class Faults {
       case 'restore offsets': {
         const { generation } = offsets;
         const restore = offsets.backUp();
-        const saved = offsets.saved(PIPELINE);
-        const isSet = saved !== undefined && this.wasOffsetSet && !('checkpoint' in saved.identity);
+        const { storeRestores } = this.#world;
         return () => {
           if (offsets.generation !== generation) return;
           this.rewinds += 1;
+          const lost = offsets.saved(PIPELINE);
           this.#loseOffsets(restore);
-          // A slot may have been released beyond it.
-          this.mayStop ||= allowFor('restoredSetOffset', isSet && this.#world.scenario.setup.log === 'slot');
+          if (this.#world.storeRestores === storeRestores) this.#world.moves.restored(lost);
         };
       }
       case 'lose offsets':

@@ -3,6 +3,7 @@ import { erasures } from './found/erasures.js';
 import { failovers } from './found/failovers.js';
 import { horizons } from './found/horizons.js';
 import { limits } from './found/limits.js';
+import { moves } from './found/moves.js';
 import { parkedKeys } from './found/parked-keys.js';
 import { pruning } from './found/pruning.js';
 import { reformatted } from './found/reformatted.js';
@@ -14,6 +15,7 @@ import type { Found } from './found/notation.js';
 export const found: readonly Found[] = [
   ...repairs,
   ...failovers,
+  ...moves,
   ...deletedRows,
   ...parkedKeys,
   ...pruning,

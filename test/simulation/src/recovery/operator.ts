@@ -196,9 +196,11 @@ export class Operator {
       world.faults.offsetSet();
     };
     return world.runIn(new Client(world, 'offsets set'), COMMAND_TIMEOUT, async ({ offset }) => {
+      const { generation } = world.offsets;
       const move = await offset.set(target, review, { force: true });
       // A failover can come between the review and the write.
       world.faults.offsetSet();
+      if (world.offsets.generation === generation) world.moves.made(move.to ?? '');
       return move;
     });
   }

@@ -5,6 +5,7 @@
  *   loss or the order.
  * - When `verify` or a repair says `complete`, no row is undelivered and out of reach.
  * - A complete replay has every event that the live handler took, in order, and no commit that a failover discarded.
+ * - A move of the offset applies once (`moves.ts`).
  * - Pruning deletes no row that either pipeline has not read.
  * - An erasure deletes only the rows that it has listed. Their events are never delivered or stored again, and do not count as lost.
  *   If it reports that nothing remains, no history or dead letter has its key.

@@ -218,7 +218,18 @@ export function recoveryScenarioOf(seed: number): RecoveryScenario {
   };
   const drawn = withOldValues(values, setup.checks ? withChecks(checks, scenario) : scenario);
   const checked = withHorizon(new Random(seed ^ 0x4021), withExpiredIds(new Random(seed ^ 0xe1d5), drawn));
-  return withErasures(new Random(seed ^ 0xe2a5), checked);
+  return withRestoredMove(new Random(seed ^ 0x30fe), withErasures(new Random(seed ^ 0xe2a5), checked));
+}
+
+/** The offset store is backed up around a move of the offset, and restored later. Or it is lost just before the move. */
+function withRestoredMove(random: Random, scenario: RecoveryScenario): RecoveryScenario {
+  const move = scenario.commands.find(({ kind }) => kind === 'offset forward' || kind === 'offset back');
+  if (move === undefined || !random.chance(0.3)) return scenario;
+  const [backedUpAt, lag] = [move.at + random.between(100, 400), random.between(300, 2_500)];
+  const fault: Scheduled<Fault> = random.chance(0.75)
+    ? { at: backedUpAt + lag, kind: 'restore offsets', down: 50, lag }
+    : { at: move.at + 100, kind: 'lose offsets', down: 0 };
+  return { ...scenario, faults: inOrder([...scenario.faults, fault]) };
 }
 
 /** Often adds a lost log that the owner may repair by itself, with rows on both sides of it. */

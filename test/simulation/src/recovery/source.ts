@@ -14,6 +14,7 @@ import type {
 } from '@strandline/core';
 import { gapOf, GONE, lastEventOf, relate, resumePoint, sourceError, UNAVAILABLE } from './continuity.js';
 import { Cursor } from './cursor.js';
+import { PIPELINE } from './oracle.js';
 import { outboxPruner, outboxReader } from './outbox.js';
 import { COMMIT, compare, endOf, pointOf, positionOf } from './positions.js';
 import type { Link, Process } from './process.js';
@@ -179,7 +180,9 @@ export class RecoverySource implements Source {
     const { incarnation } = database;
     process.restoresAtOpen = world.storeRestores;
     process.openedAt = world.clock.now;
+    const loaded = pipeline === PIPELINE ? world.moves.loading() : null;
     const saved = (await request.load()) ?? this.#firstOffset(pipeline);
+    loaded?.(saved.watermark);
     const after = resumePoint(database, pipeline, saved);
     const fork = database.forkOf(Number(saved.identity['timeline']));
     // A watermark or range beyond a fork keeps its timeline until the first commit replaces both.

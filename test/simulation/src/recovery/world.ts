@@ -11,6 +11,7 @@ import { Erasures } from './erasures.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
 import { limitEvidence } from './horizon.js';
+import { Moves } from './moves.js';
 import { OffsetServer } from './offset-server.js';
 import { Operator } from './operator.js';
 import { NEIGHBOUR, Oracle, PIPELINE, type Effect, type Facts } from './oracle.js';
@@ -47,6 +48,7 @@ export class World implements Facts {
   readonly neighbourOffsets = new OffsetServer();
   readonly oracle: Oracle = new Oracle(this);
   readonly faults: Faults = new Faults(this);
+  readonly moves: Moves = new Moves(this);
   readonly operator: Operator = new Operator(this);
   readonly erasures: Erasures = new Erasures(this);
   readonly service: Service;
@@ -172,6 +174,7 @@ export class World implements Facts {
 
   /** A command has replaced an offset. If that is the pipeline's and begins a repair, the earlier rows are left to the repair. */
   offsetReplaced(): void {
+    this.moves.replaced();
     const log = /^snapshot:\["repair","\w+","0","(.+)"\]$/.exec(
       this.offsets.saved(PIPELINE)?.watermark ?? '',
     )?.[1];

@@ -48,6 +48,11 @@ export interface ReplacedOffset {
   readonly offset: OffsetChange | null;
   /** ISO 8601 UTC. */
   readonly replacedAt: string;
+  /**
+   * The epoch that the store has reached, while the pipeline has no offset to show it. Without it, a reset that a restore of the
+   * store brings back is applied again.
+   */
+  readonly resetEpoch?: number;
 }
 
 /** A pipeline that has an offset. */

@@ -1,0 +1,31 @@
+import { commit, scenario, type Found } from './notation.js';
+
+export const moves: readonly Found[] = [
+  {
+    name: 'a restore brought back the older of two moves',
+    scenario: scenario(
+      5001562,
+      { log: 'binlog' },
+      {
+        commits: [commit(1417, 'b'), commit(2600, 'b')],
+        faults: [{ at: 3593, kind: 'restore offsets', down: 50, lag: 2400 }],
+        commands: [
+          { at: 886, kind: 'offset forward' },
+          { at: 1900, kind: 'offset forward' },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'the offset is moved in an emptied offset store',
+    scenario: scenario(
+      1,
+      { log: 'binlog' },
+      {
+        commits: [commit(100, 'a'), commit(1100, 'a')],
+        faults: [{ at: 1150, kind: 'lose offsets', down: 0 }],
+        commands: [{ at: 1000, kind: 'offset forward' }],
+      },
+    ),
+  },
+];
