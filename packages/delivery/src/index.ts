@@ -69,15 +69,14 @@ export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { TypeList } from './config/type-list.js';
 export { MAX_TIMEOUT, validated } from './config/validation.js';
 export { configure } from './configure.js';
-export { discardedAmong, discardMarksOf } from './dead-letters/discard-marks.js';
+export { discardedAmong, discardMarksOf, mayBeEventOf } from './dead-letters/discard-marks.js';
 export {
-  areOfSeveralRows,
   checksumOf,
-  matchRow,
-  matchByContent,
-  matchByKey,
-  matchLetter,
-} from './support/row-match.js';
+  differs,
+  fingerprintOf,
+  isIdentical,
+  type MappingChanges,
+} from './support/fingerprint.js';
 export { deadLetterError } from './dead-letters/failure.js';
 export { previewKeyMapping } from './dead-letters/key-mapping-guard.js';
 export { BatchCallContext, succeededIn } from './engine/batch-context.js';

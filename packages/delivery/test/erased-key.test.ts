@@ -1,7 +1,7 @@
 import { keyChecksumOf } from '@strandline/core';
 import { expect, test } from 'vitest';
 import { erasedKeyOf, isErasedKey } from '../src/support/erased-key.js';
-import { matchByKey } from '../src/support/row-match.js';
+import { differs } from '../src/support/fingerprint.js';
 
 const KEYS = [
   '',
@@ -16,9 +16,9 @@ test('the digest of a key has its checksum, and fits no other key', () => {
     const digest = erasedKeyOf(key);
     expect([isErasedKey(key), isErasedKey(digest), erasedKeyOf(digest)]).toEqual([false, true, digest]);
     expect(keyChecksumOf(digest)).toBe(keyChecksumOf(key));
-    expect([matchByKey({ key: digest }, key), matchByKey({ key: digest }, `${key}.`)]).toEqual([
-      'same',
-      'other',
+    expect([key, `${key}.`].map((one) => differs({ key: digest }, { key: one, checksum: 0 }))).toEqual([
+      false,
+      true,
     ]);
   }
 });

@@ -8,7 +8,7 @@ export { isVoid } from './history/generations.js';
 export { HistoryNotes, listsOf, type Doubt } from './history/notes.js';
 export { recordedRows } from './history/recorded-rows.js';
 export { Restorer } from './history/restore.js';
-export { expiredRecordOf, RowMatcher } from './history/row-matcher.js';
+export { expiredRecordOf } from './history/entries.js';
 export { hasFinished, isCut, isLogSpan } from './history/spans.js';
 export { entriesOf } from './history/stretches.js';
 export { withoutRefuted } from './history/timeline.js';
@@ -42,7 +42,7 @@ export { Origin } from './start-from/origin.js';
 export { asGap, refuteLog } from './verify/change-of-server.js';
 export { Comparison } from './verify/comparison.js';
 export { openContext, withRepairLock, type VerifyContext } from './verify/context.js';
-export { CHANGED_IDS, standingDoubts } from './verify/findings.js';
+export { acceptingChanged, CHANGED_IDS, standingDoubts } from './verify/findings.js';
 export { adviseSetup, withSetupFirst } from './first-start/setup-advice.js';
 export { setRemedy } from './support/add-to-problem.js';
 export { HORIZON_SCHEDULE } from './verify/horizon-keeper.js';
@@ -50,6 +50,7 @@ export { ORDER_EVIDENCE } from './coverage/row-order.js';
 export { horizonOutlook, type HorizonOutlook } from './verify/horizon-outlook.js';
 export { OnGap } from './verify/on-gap.js';
 export { planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
+export { acceptChanged } from './verify/changed-rows.js';
 export { acceptReformatted } from './verify/reformatted.js';
 export type {
   LogGap,

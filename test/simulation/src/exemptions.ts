@@ -181,11 +181,13 @@ export const EXEMPTIONS = {
       'An event that the history never recorded, and whose row was deleted, is reported only if something shows that the outbox deletes its rows.',
     neededBy: ['recovery', 'the table is truncated during a gap'],
   },
-  disguisedRow: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      "A new row can be mistaken in this way for any old row that is older than the history. It can also be mistaken for an old row that was undeliverable, if that row's entry has expired and it had the same key as the new row or no key.",
-    neededBy: ['recovery', 'a row in a lost log has the id and key of an expired, undeliverable one'],
+  noFingerprint: {
+    page: 'docs/guides/verify.md',
+    sentence: 'The doubt also arises if no delivered row can be compared in full',
+    neededBy: [
+      'recovery',
+      'the only recorded row was undeliverable, and is corrected before the log is lost',
+    ],
   },
   takenForSkipped: {
     page: 'docs/reference/rare-faults.md',
@@ -293,11 +295,6 @@ export const EXEMPTIONS = {
       'recovery',
       'a neighbour had missed a failover before the move, and the pruning pipeline had no history',
     ],
-  },
-  prunedUnderOldId: {
-    page: 'docs/guides/cleaning-up.md',
-    sentence: 'Ids must not be [reused](verify.md#reused-ids).',
-    neededBy: ['recovery', 'a skipped row is pruned under the id and key of an expired, undeliverable one'],
   },
   failedDeletion: {
     page: 'docs/guides/cleaning-up.md',

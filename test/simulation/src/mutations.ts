@@ -862,8 +862,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a reused id counts as delivered',
     file: 'recovery/verify/row-check.js',
-    line: 'const isSame = matches(row);',
-    becomes: 'const isSame = true;',
+    line: 'else if (differs(record, row, this.#changes))',
+    becomes: 'else if (false)',
   },
   {
     name: 'a start in the expired part of the history takes all rows for older than it',
@@ -873,9 +873,9 @@ const recovery: readonly Mutation[] = [
   },
   {
     name: 'an expired id matches a row of any key',
-    file: 'delivery/support/row-match.js',
-    line: 'recorded === keyChecksumOf(key)',
-    becomes: 'true',
+    file: 'delivery/support/fingerprint.js',
+    line: '(stamp?.keyChecksum ?? null)',
+    becomes: 'null',
   },
   {
     name: 'an expired id without a key leaves no doubt',
@@ -1054,8 +1054,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a checked row that has changed is not compared again',
     file: 'recovery/verify/recent-rows.js',
-    line: 'matcher.matches(one, row)',
-    becomes: 'true',
+    line: 'differs(one, row, changes)',
+    becomes: 'false',
   },
   {
     name: 'a horizon passes rows that were not delivered',

@@ -22,8 +22,8 @@ const MERELY_READS: Readonly<Record<string, (flags: Flags) => boolean>> = {
   'offsets show': always,
   'offsets list': always,
   'offsets export': always,
-  verify: ({ repair, failover, accept, acceptReformatted }) =>
-    (repair ?? failover ?? accept ?? acceptReformatted) === undefined,
+  verify: ({ repair, failover, accept, acceptChanged, acceptReformatted }) =>
+    (repair ?? failover ?? accept ?? acceptChanged ?? acceptReformatted) === undefined,
   migrate: ({ apply }) => apply === undefined,
   setup: ({ sql }) => sql === true,
   rebuild: isDryRun,

@@ -1,6 +1,7 @@
 /*
  * A change of a column's type, such as json to jsonb, keeps each value and rewrites its text. A checksum of the earlier text then
- * fits no row. The value is proven to be the same if some spelling of it has that checksum.
+ * fits no row. The value is proven to be the same if some spelling of it has that checksum. Only an inbox searches for one, because
+ * it has no operator to ask, and would otherwise apply the event twice.
  */
 
 /** Strings, keys and numbers are kept as they were written, so that nothing is rounded, and a key such as "1" keeps its place. */

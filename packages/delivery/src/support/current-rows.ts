@@ -8,7 +8,7 @@ import {
   type RowReference,
 } from '@strandline/core';
 import type { CompleteOutbox } from './complete-ports.js';
-import { matchRow } from './row-match.js';
+import { differs } from './fingerprint.js';
 import { parkable } from './undeliverable.js';
 
 /** The most rows that are read per query. */
@@ -65,7 +65,7 @@ export async function currentRows(
     if (kept && !isUndeliverable(kept)) return kept;
     const content = kept ?? event;
     const record = { key: content.key, content, checksum: UNDELIVERABLE_CHECKSUM };
-    // Another row may have taken the id. Unknown counts as the corrected row, since no correction can be proven.
-    return row && matchRow(record, row) !== 'other' ? row : (kept ?? null);
+    // Another row may have taken the id. One that does not differ counts as the corrected row, since no correction can be proven.
+    return row && !differs(record, row) ? row : (kept ?? null);
   });
 }

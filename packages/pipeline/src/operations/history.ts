@@ -11,7 +11,7 @@ import {
 import {
   discardedAmong,
   erasedKeyOf,
-  matchLetter,
+  mayBeEventOf,
   pages,
   payloadViewOf,
   PipelineError,
@@ -224,7 +224,7 @@ export class HistoryOperations implements HistoryClient {
     for await (const page of pages((after) => this.#deadLetters?.list({ key }, { after, limit: 1_000 })))
       for (const letter of page)
         for (const entry of byId.get(letter.event.id) ?? [])
-          // Unknown counts as the letter's event, which is then not listed as delivered.
-          if (matchLetter(letter, entry) !== 'other') yield [entry, letter];
+          // An entry that may be the letter's is not listed as delivered.
+          if (mayBeEventOf(letter, entry)) yield [entry, letter];
   }
 }

@@ -7,7 +7,7 @@ import {
   type Remedy,
   type StrandlineError,
 } from '@strandline/core';
-import type { Doubt, RepairReport, VerifyReport } from '@strandline/recovery';
+import { acceptingChanged, type Doubt, type RepairReport, type VerifyReport } from '@strandline/recovery';
 
 const REPAIR = strandline('verify', '--repair');
 const ACCEPT = strandline('verify', '--accept');
@@ -34,7 +34,7 @@ export function withAdvice(
   const repair = advise`Stop the pipeline, run ${REPAIR}, and start it again.`;
   const isSound =
     gap === null && missing === undeliverable && !doubts.some(({ code }) => code === 'other-environment');
-  const remedy = isSound ? forDoubts(doubts) : remedyOf(refusal ?? repair);
+  const remedy = isSound ? forDoubts(doubts) : forChanged(report, remedyOf(refusal ?? repair));
   const causeCode = refusal?.causeCode ?? refusal?.code ?? gap?.code;
   const cause = causeCode !== undefined && { causeCode, gap: gap && { ...gap, causeCode } };
   return pasteable({ ...withPasteable(report, pipeline), ...cause, ...remedy }, pipeline);
@@ -45,7 +45,7 @@ export function withPasteable(report: VerifyReport, pipeline: string): VerifyRep
   return {
     ...report,
     doubts: pasteableDoubts(report.doubts, pipeline),
-    risks: report.risks.map((risk) => withFlags(risk, pipeline)),
+    risks: report.risks.map((risk) => withFlags(risk, pipeline, acceptingChanged(report.changed ?? 0))),
   };
 }
 
@@ -53,6 +53,12 @@ export function withRepairAdvice(report: RepairReport, pipeline: string): Repair
   const { state, doubts } = report;
   const remedy = state === 'completed' ? forDoubts(doubts) : UNFINISHED[state];
   return pasteable({ ...report, doubts: pasteableDoubts(doubts, pipeline), ...remedy }, pipeline);
+}
+
+function forChanged({ changed }: VerifyReport, repair: Remedy): Remedy {
+  if (changed === undefined) return repair;
+  const other = advise`A repair delivers the changed rows as new events. If they are the recorded events, ${acceptingChanged(changed)}`;
+  return joined([repair, other], '\n');
 }
 
 /** The problem of hidden tables has its own remedy, and cannot be accepted. */
@@ -66,6 +72,6 @@ function pasteableDoubts(doubts: readonly Doubt[], pipeline: string): readonly D
   return doubts.map((doubt) => ({ ...doubt, problem: withFlags(doubt.problem, pipeline) }));
 }
 
-function withFlags(text: string, pipeline: string): string {
-  return pasteable({ ...IN_DOUBTS, remedy: text }, pipeline).remedy;
+function withFlags(text: string, pipeline: string, ...named: readonly Remedy[]): string {
+  return pasteable({ ...joined([IN_DOUBTS, ...named]), remedy: text }, pipeline).remedy;
 }

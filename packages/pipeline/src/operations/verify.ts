@@ -20,6 +20,7 @@ import {
   type Standing,
 } from '@strandline/delivery';
 import {
+  acceptChanged,
   acceptReformatted,
   asGap,
   CHANGED_IDS,
@@ -78,6 +79,11 @@ export class VerifyOperations {
 
   #compare({ onMissing, accept = false, signal, ...options }: VerifyOptions): Promise<VerifyReport> {
     return this.#with('read', signal, async (context) => {
+      if (options.acceptChanged !== undefined) {
+        // It precedes a repair, so it must work wherever that does.
+        await this.#context.identity.checkEnvironment('repair');
+        await acceptChanged(context, options.acceptChanged);
+      }
       if (options.acceptReformatted === true) await this.#context.identity.check();
       const reformatted = options.acceptReformatted === true && {
         reformatted: await acceptReformatted(context),

@@ -1,14 +1,8 @@
-import {
-  keyStampOf,
-  type HistoryEntry,
-  type OutboxReader,
-  type Position,
-  type RememberedId,
-} from '@strandline/core';
+import type { HistoryEntry, OutboxReader, Position, RememberedId } from '@strandline/core';
+import { differs } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
 import { withoutErased } from '../history/erasure-marks.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
-import { RowMatcher } from '../history/row-matcher.js';
 import { entriesOf } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf } from './divide.js';
@@ -45,20 +39,16 @@ export async function stateOfOlderRows(
 ): Promise<'unseen' | 'kept' | 'changed' | 'deleted'> {
   const { request, notes } = timeline;
   if (hasLostRows(notes)) return 'deleted';
-  const address = { lists: listsOf(request), store: request.history.store, pipeline: request.name };
-  const matcher = new RowMatcher(address, notes, request.source.keyMapping);
+  const changes = notes.mappingChanges(request.source.keyMapping);
   let state: 'unseen' | 'kept' | 'changed' = 'unseen';
   const context = { outbox, history: request.history.store, pipeline: request.name };
-  for await (const [page, isExpired] of olderRecords(timeline, position)) {
+  for await (const page of olderRecords(timeline, position)) {
     for await (const [record, row] of recordedRows(
       context,
       await withoutErased(context.history, request.name, page),
     )) {
       if (row === null) return 'deleted';
-      if (state === 'changed') continue;
-      const isSame =
-        matcher.matches(record, row) && !(isExpired && (await matcher.lookForReuse(record, row)));
-      state = isSame ? 'kept' : 'changed';
+      if (state !== 'changed') state = differs(record, row, changes) ? 'changed' : 'kept';
     }
   }
   // The notes are read again, because the owner may meanwhile have found a row deleted and forgotten its id. It notes
@@ -113,9 +103,7 @@ export async function* entriesUpTo(
 async function* olderRecords(
   timeline: Timeline,
   position: Position,
-): AsyncGenerator<readonly [records: readonly RememberedId[], isExpired: boolean]> {
-  for await (const page of timeline.request.history.store.rememberedChecksums(timeline.request.name))
-    yield [page, true];
-  for await (const page of entriesUpTo(timeline, position))
-    yield [page.map((entry) => ({ ...entry, stamp: keyStampOf(entry) })), false];
+): AsyncGenerator<readonly RememberedId[]> {
+  yield* timeline.request.history.store.rememberedChecksums(timeline.request.name);
+  yield* entriesUpTo(timeline, position);
 }

@@ -1,17 +1,18 @@
 import {
   advise,
+  keyChecksumOf,
   strandline,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
   type RowErasure,
 } from '@strandline/core';
-import { matchByKey, pages, parkable } from '@strandline/delivery';
+import { fingerprintOf, pages, parkable } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { sinceErasure } from '../history/erased-keys.js';
 import { expiredAmong } from '../history/expired-keys.js';
 import { HistoryNotes } from '../history/notes.js';
-import { recordsOfId } from '../history/row-matcher.js';
+import { recordsOfId } from '../history/entries.js';
 import { entriesOfKeys } from '../history/stretches.js';
 import type { ErasedKey } from '../ledger/records.js';
 import { refusal, type EraseContext } from './context.js';
@@ -128,8 +129,8 @@ async function requireOtherEvents(
   if (keysById.size === 0) return;
   for (const [id, recorded] of await store.lookUp(config.name, [...keysById.keys()], { entries: true })) {
     const key = keysById.get(id) ?? '';
-    if (recordsOfId(id, recorded).some((one) => matchByKey(one, key, { keysChangedAt }) !== 'other'))
-      continue;
+    const known = recordsOfId(id, recorded).map((one) => fingerprintOf(one, { keysChangedAt }).key);
+    if (known.includes(null) || known.includes(keyChecksumOf(key))) continue;
     throw refusal(
       `The key has had an event, but the row with its id ${id} has another key, which the history does not know.`,
       advise`If the row's key was overwritten, restore it or delete the row. If it is a new row, let the pipeline deliver it. After a gap, that may need ${strandline('verify', '--repair')}.`,

@@ -1,5 +1,4 @@
-import { isUndeliverable } from '@strandline/core';
-import { matchRow, parkable, PipelineError } from '@strandline/delivery';
+import { differs, parkable, PipelineError } from '@strandline/delivery';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import type { EraseContext } from './context.js';
 import type { Listing } from './listing.js';
@@ -67,9 +66,7 @@ export async function requireUnchanged(
   for await (const [page] of rowsWithIds(outbox, [...rows.keys()]))
     for (const row of page) {
       const listed = row && rows.get(row.id);
-      const rules = { mayLackType: row !== null && isUndeliverable(row) };
-      if (listed && matchRow(listed, parkable(row), rules) === 'other')
-        throw planChanged(`The row ${row.id} has changed.`);
+      if (listed && differs(listed, parkable(row))) throw planChanged(`The row ${row.id} has changed.`);
     }
   for (const part of parts) {
     const { pipeline } = part.reader;

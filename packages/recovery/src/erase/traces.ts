@@ -1,6 +1,7 @@
 import {
   comparableKey,
   isReusableId,
+  keyChecksumOf,
   type DeadLetterState,
   type EntryPlace,
   type ErasureMark,
@@ -8,7 +9,7 @@ import {
   type RecordedEntry,
   type RecordedId,
 } from '@strandline/core';
-import { discardedAmong, isErasedKey, matchByKey, UNKNOWN_KEY } from '@strandline/delivery';
+import { discardedAmong, fingerprintOf, isErasedKey, UNKNOWN_KEY } from '@strandline/delivery';
 import {
   byId,
   fitsRecord,
@@ -19,7 +20,7 @@ import {
   traitsOfRecord,
   type EventTrace,
 } from '../history/erasure-marks.js';
-import { expiredRecordOf } from '../history/row-matcher.js';
+import { expiredRecordOf } from '../history/entries.js';
 import type { EraseContext } from './context.js';
 import { entryOfLetter, lettersOf, type Listing } from './listing.js';
 import type { Reader } from './readers.js';
@@ -245,8 +246,9 @@ function isListed(
   { hasSameKeys, keysChangedAt }: Reader,
 ): boolean {
   if (!isReusableId(record.id) && !isTaken) return true;
-  const byKey = keys.map((key) => (hasSameKeys ? matchByKey(record, key, { keysChangedAt }) : 'unknown'));
-  if (!byKey.includes('unknown')) return byKey.includes('same');
+  const { key } = fingerprintOf(record, { keysChangedAt });
+  if (hasSameKeys && key !== null) return keys.some((one) => keyChecksumOf(one) === key);
+  if (hasSameKeys && 'key' in record && keys.includes(record.key)) return true;
   const logged = records.filter(hasCommitTime);
   if (hasCommitTime(record) && logged.some((one) => isSameCommit(one, record))) return true;
   // Every pipeline has settled the row, so the latest record is the row's.

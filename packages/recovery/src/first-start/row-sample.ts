@@ -7,7 +7,7 @@ import {
   type Source,
   type TableStamp,
 } from '@strandline/core';
-import { checksumOf, matchRow } from '@strandline/delivery';
+import { checksumOf, differs } from '@strandline/delivery';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import type { SampledRow } from '../ledger/records.js';
 import { stamped } from './stamped.js';
@@ -106,7 +106,7 @@ export async function compareSample(
       const now = dates.get(id) ?? null;
       const isSameDate = date === null || now === null ? null : Math.abs(now - date) % QUARTER_HOUR < 0.001;
       const stamp = { keyChecksum: key ?? 0, committedAt: 0 };
-      const isOther = isSameMapping && key !== null && matchRow({ checksum, stamp }, row) === 'other';
+      const isOther = isSameMapping && key !== null && differs({ checksum, stamp }, row);
       if (checksum === null || isOther || isSameDate === false) found.reused.push(id);
       else if (isSameDate === true) found.kept.push(id);
     }

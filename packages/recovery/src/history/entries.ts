@@ -1,10 +1,14 @@
 import { crc32 } from 'node:zlib';
 import {
   isUndeliverable,
+  keyChecksumOf,
+  keyStampOf,
   UNDELIVERABLE_CHECKSUM,
   type EventContent,
   type HistoryEntry,
   type OutboxEvent,
+  type RecordedId,
+  type RememberedId,
 } from '@strandline/core';
 import { checksumOf, erasedKeyOf, type CompleteHistory } from '@strandline/delivery';
 
@@ -33,6 +37,30 @@ export function wasUndeliverable({ checksum }: Pick<HistoryEntry, 'checksum'>): 
   return checksum === UNDELIVERABLE_CHECKSUM;
 }
 
+/** The latest expired event with an id, from a look-up with `entries`. */
+export function expiredRecordOf(id: string, recorded: RecordedId | undefined): RememberedId {
+  return { id, checksum: recorded?.expiredChecksum ?? null, stamp: recorded?.expiredStamp };
+}
+
+/** The entries of an id as they will be remembered, and its expired event if it has one. */
+export function recordsOfId(id: string, recorded: RecordedId): readonly RememberedId[] {
+  const records = (recorded.entries ?? []).map(({ key, transaction, checksum }) => ({
+    id,
+    checksum,
+    stamp: keyStampOf({ key, transaction }),
+  }));
+  const expired = expiredRecordOf(id, recorded);
+  return records.length > 0 && expired.checksum === null ? records : [...records, expired];
+}
+
+/**
+ * The checksum that `verify --accept-changed` stores for a row. It says that the row, as it is now, was delivered. A replay ignores
+ * it, because the row no longer has the event's content.
+ */
+export function changedChecksumOf(row: OutboxEvent): number {
+  return crc32(`changed ${String(keyChecksumOf(row.key))}`, checksumOf(row));
+}
+
 /**
  * The checksum that `verify --accept-reformatted` stores for a row. It combines the recorded checksum with the row's
  * present one, so the acceptance covers neither another event with that id nor a later change of the row.
@@ -58,9 +86,17 @@ export async function withAccepted<Record extends { readonly id: string; readonl
   );
   const accepted = ids.length === 0 ? undefined : await store?.accepted(pipeline, ids);
   if (accepted === undefined) return records;
-  return records.map((record, index) => {
-    const [{ id, checksum }, row] = [record, rows[index]];
-    const isAccepted = row && checksum !== null && accepted.get(id) === pairOf(checksum, row);
-    return isAccepted === true ? { ...record, checksum: checksumOf(row) } : record;
-  });
+  return records.map((record, index) => (rows[index] ? asAccepted(record, rows[index], accepted) : record));
+}
+
+/** `withAccepted` for one record, with the accepted checksums by id. */
+export function asAccepted<Record extends { readonly id: string; readonly checksum: number | null }>(
+  record: Record,
+  row: OutboxEvent,
+  accepted: ReadonlyMap<string, number | null> | undefined,
+): Record {
+  const { id, checksum } = record;
+  return checksum !== null && accepted?.get(id) === pairOf(checksum, row)
+    ? { ...record, checksum: checksumOf(row) }
+    : record;
 }

@@ -10,10 +10,11 @@ import {
 } from '@strandline/core';
 import {
   decodePosition,
-  matchRow,
-  matchByKey,
+  differs,
+  fingerprintOf,
   recordedPosition,
   type CompleteHistory,
+  type MappingChanges,
 } from '@strandline/delivery';
 
 /*
@@ -32,9 +33,6 @@ import {
 export type EventTrace =
   | RememberedId
   | (Pick<HistoryEntry, 'id' | 'key' | 'position'> & Partial<Pick<HistoryEntry, 'transaction' | 'checksum'>>);
-
-/** When the mappings last changed. The key or checksum in an older mark cannot be compared with that of a row. */
-export type MappingChanges = Readonly<Record<'keysChangedAt' | 'contentsChangedAt', string>>;
 
 type Marks = Pick<CompleteHistory, 'erased'>;
 
@@ -178,12 +176,16 @@ export function fitsEvent(
 ): 'event' | 'row' | null {
   const { keyChecksum, checksum, to } = mark;
   const stamp = keyChecksum === null ? undefined : { keyChecksum, committedAt: to };
+  const { key } = fingerprintOf({ checksum, stamp }, changes);
+  const isInTime = overlaps(mark, traitsOfRecord(event));
+  // An event with this id, key and time is erased whatever its content, which the table may have reformatted.
+  if (isInTime && key === keyChecksumOf(event.key) && key !== 0) return 'event';
   // The log has an undeliverable row as it was before any correction, so only a key that could be read counts.
   const isOther = isUndeliverable(event)
-    ? keyChecksumOf(event.key) !== 0 && matchByKey({ checksum, stamp }, event.key, changes) === 'other'
-    : matchRow({ checksum, stamp }, event, changes) === 'other';
+    ? key !== null && ![0, key].includes(keyChecksumOf(event.key))
+    : differs({ checksum, stamp }, event, changes);
   if (isOther) return null;
-  if (overlaps(mark, traitsOfRecord(event))) return 'event';
+  if (isInTime) return 'event';
   const isAlike = checksum === null || isUndeliverable(event) === (checksum === UNDELIVERABLE_CHECKSUM);
   return mark.hasRow && isAlike && !hasCommitTime(event) ? 'row' : null;
 }

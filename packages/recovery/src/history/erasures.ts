@@ -14,6 +14,7 @@ import {
   type CompleteHistory,
   type Erased,
   type PipelineConfig,
+  type MappingChanges,
 } from '@strandline/delivery';
 import { PagedList } from '../ledger/ledger.js';
 import { ERASURES, type ErasuresNote } from '../ledger/records.js';
@@ -29,10 +30,9 @@ import {
   markRowsGone,
   marksById,
   traitsOfRecord,
-  type MappingChanges,
 } from './erasure-marks.js';
 import { HistoryNotes, listsOf } from './notes.js';
-import { recordsOfId } from './row-matcher.js';
+import { recordsOfId } from './entries.js';
 
 /*
  * `erase` gives each pipeline its own marks for the erased events that it has recorded, with that pipeline's keys and
@@ -244,10 +244,7 @@ export class Erasures {
           .map(([, { until }]) => until)
           .toSorted()
           .at(-1) ?? '',
-      changes: {
-        keysChangedAt: notes.keysChangedAt,
-        contentsChangedAt: notes.contentsChangedAt(source.keyMapping),
-      },
+      changes: notes.mappingChanges(source.keyMapping),
       shared,
     });
   }

@@ -1,5 +1,12 @@
 import type { ExpiredSegment, HistoryEntry, HistorySpan, OutboxReader, RememberedId } from '@strandline/core';
-import { discardedAmong, isErasedKey, parkable, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import {
+  differs,
+  discardedAmong,
+  isErasedKey,
+  parkable,
+  UNKNOWN_KEY,
+  type Compare,
+} from '@strandline/delivery';
 import { recordedRows } from './recorded-rows.js';
 import { EXPIRED_DIGESTS, EXPIRED_KEYS, type ExpiredKeysNote } from '../ledger/records.js';
 import {
@@ -14,7 +21,6 @@ import {
   type ListAddress,
 } from './expired-keys.js';
 import { gapName, HistoryNotes } from './notes.js';
-import { RowMatcher } from './row-matcher.js';
 import { sequenceOf } from './sequence.js';
 import { entriesOfSegment } from './spans.js';
 import { ErasedKeys, sinceErasure } from './erased-keys.js';
@@ -164,10 +170,10 @@ export class ExpiredKeysWriter {
     const records = await withoutErased(this.#options.store, this.#options.pipeline, all);
     const outbox = records.length === 0 ? null : await this.#options.outbox();
     const { store, pipeline } = this.#options;
-    const matcher = new RowMatcher(this.#options, notes, undefined);
+    const changes = notes.mappingChanges(undefined);
     const keys: (string | null)[] = [];
     for await (const [record, row] of recordedRows({ outbox, history: store, pipeline }, records)) {
-      const isSame = row !== null && matcher.matches(record, row);
+      const isSame = row !== null && !differs(record, row, changes);
       keys.push(isSame ? parkable(row).key : null);
     }
     return keys;

@@ -5,8 +5,9 @@ import {
   type RememberedId,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
-import { areOfSeveralRows, errorFields, type SessionContext } from '@strandline/delivery';
-import { erasedRecords } from './erasure-marks.js';
+import { errorFields, fingerprintOf, type SessionContext } from '@strandline/delivery';
+import { expiredRecordOf } from './entries.js';
+import { byId, erasedRecords } from './erasure-marks.js';
 import { Erasures } from './erasures.js';
 import { isUnexpired } from './expired-keys.js';
 import { ExpiredKeysWriter } from './expired-keys-writer.js';
@@ -15,7 +16,6 @@ import { expireLateEvents } from './late-keys.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
-import { expiredRecordOf } from './row-matcher.js';
 import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
@@ -282,7 +282,10 @@ function areErased(
  * leave no trace. Records that cannot be told apart count as one row.
  */
 function hasReusedId(records: readonly RememberedId[], keysChangedAt = ''): boolean {
-  const byId = new Map<string, RememberedId[]>();
-  for (const record of records) byId.set(record.id, [...(byId.get(record.id) ?? []), record]);
-  return [...byId.values()].some((ofId) => ofId.length > 1 && areOfSeveralRows(ofId, { keysChangedAt }));
+  return [...byId(records).values()].some((ofId) => {
+    const prints = ofId.length > 1 ? ofId.map((record) => fingerprintOf(record, { keysChangedAt })) : [];
+    return (['key', 'content'] as const).some(
+      (part) => new Set(prints.flatMap((one) => one[part] ?? [])).size > 1,
+    );
+  });
 }

@@ -1,5 +1,5 @@
-import type { HistorySpan, Position, RecordedEntry } from '@strandline/core';
-import { matchRow, type Compare } from '@strandline/delivery';
+import { isSameTime, type HistorySpan, type Position, type RecordedEntry } from '@strandline/core';
+import type { Compare } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { voided } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -131,7 +131,7 @@ export class LogWriter {
         .filter(isValid)
         .some(
           ({ checksum, transaction }) =>
-            matchRow({ checksum, transaction }, entry, { sameCommit: true, exactText: true }) === 'same',
+            checksum === entry.checksum && isSameTime(transaction, entry.transaction),
         ),
     );
   }

@@ -7,7 +7,7 @@ import {
   type Position,
   type SourceIdentity,
 } from '@strandline/core';
-import { isSameLog, type PipelineConfig } from '@strandline/delivery';
+import { isSameLog, type MappingChanges, type PipelineConfig } from '@strandline/delivery';
 import { Ledger } from '../ledger/ledger.js';
 import {
   CONTENTS,
@@ -106,6 +106,11 @@ export class HistoryNotes {
       ([table, text]) => (recorded[table] ?? text) !== text,
     );
     return isChanged ? new Date().toISOString() : (this.all.get(CONTENTS_CHANGED) ?? '');
+  }
+
+  /** @param mapping the mapping by which the rows are read */
+  mappingChanges(mapping: KeyMapping | undefined): MappingChanges {
+    return { keysChangedAt: this.keysChangedAt, contentsChangedAt: this.contentsChangedAt(mapping) };
   }
 
   /** Whether the row of an expired entry was deleted, so that the event has left no trace. */

@@ -15,7 +15,7 @@ import {
   currentRows,
   deadLettersCommand,
   firstRows,
-  matchRow,
+  differs,
   parkable,
   PipelineError,
   ROWS_PER_QUERY,
@@ -129,7 +129,7 @@ export class Restorer {
     const { store, pipeline = '' } = this.#history ?? {};
     const checked = [...(await withAccepted(store, pipeline, bare, rows))];
     const current = partial.length === 0 ? [] : await currentRows(outbox, partial);
-    const rules = { keysChangedAt: this.#keysChangedAt };
+    const changes = { keysChangedAt: this.#keysChangedAt };
     const events: OutboxEvent[] = [];
     const failed: Unrestorable[] = [];
     for (const entry of entries) {
@@ -139,9 +139,9 @@ export class Restorer {
         continue;
       }
       const [row = null, recorded = entry] = entry.content === null ? [rows.shift(), checked.shift()] : [];
-      // If the comparison is inconclusive, the row is used: only its key is in doubt, and the entry supplies the key.
+      // The key of an earlier mapping is not compared, and the entry supplies it. The content must always be the recorded one.
       const content =
-        row !== null && hasContent(row) && matchRow(recorded, row, rules) !== 'other' ? row : entry.content;
+        row !== null && hasContent(row) && !differs(recorded, row, changes) ? row : entry.content;
       if (content !== null) events.push(eventOf(entry, content));
       else failed.push({ entry, why: row === null ? (outbox === null ? 'no table' : 'deleted') : 'changed' });
     }

@@ -1,10 +1,9 @@
 import type { HistoryEntry, HistorySpan, OutboxEvent, Position, RecordedEntry } from '@strandline/core';
-import { matchRow, repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
-import { wasUndeliverable } from './entries.js';
+import { differs, repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
+import { expiredRecordOf, wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
-import { expiredRecordOf } from './row-matcher.js';
 import { isLogSpan, planOf, reachesLog } from './spans.js';
 
 /**
@@ -107,7 +106,7 @@ export async function withoutRecorded(
     // If the row's first entry has expired, a new one would follow the entries of its key's later events. So the row
     // counts as recorded unless it differs from the expired record, or that record has no checksum.
     const expired = expiredRecordOf(entry.id, recorded.get(entry.id));
-    if (expired.checksum !== null && matchRow(expired, entry) !== 'other') continue;
+    if (expired.checksum !== null && !differs(expired, entry)) continue;
     if (
       !spans.some((id) => id === span) &&
       !(isRepair && (await isInLog(history, entriesOfKey, entry, types.get(entry.id) ?? undefined, known)))
@@ -160,8 +159,8 @@ async function isInLog(
     const stored = wasUndeliverable(indexed)
       ? ((await entriesOfKey(span.id, key)).get(position) ?? indexed)
       : indexed;
-    // An inconclusive comparison counts as recorded, because an undeliverable row may have been corrected in between.
-    if (stored.id === id && matchRow(stored, { ...entry, type }) !== 'other') return true;
+    // An undeliverable row may have been corrected in between, so only its type is compared.
+    if (stored.id === id && !differs(stored, { ...entry, type })) return true;
   }
   return false;
 }

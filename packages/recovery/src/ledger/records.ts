@@ -169,10 +169,9 @@ const rowCounts = z.object({
   /** The recorded rows that are gone for any reason but erasure, and the rows whose absence pruning does not explain. */
   gone: number,
   deleted: number,
-  /** Whether a row was matched with the record of an undeliverable one, which has no checksum. */
-  hasUnchecked: z.boolean(),
-  /** An expired id that was matched without its key; null if there is none. Absent until expired ids are reached. Since 0.6.0. */
-  withoutKey: text.nullable().optional(),
+  /** The first kept row whose id can be reused, and whether any such row has the whole fingerprint of its record. Since 0.8.0. */
+  firstKept: text.optional(),
+  hasIdentical: z.boolean().optional(),
 });
 const check = z.object({ subject: text, at: number, counts: rowCounts });
 /**

@@ -1,8 +1,8 @@
 import { isReusableId, type IdListStore, type LogReaderRequest } from '@strandline/core';
-import type { CompleteHistory, CompleteSource } from '@strandline/delivery';
+import { isIdentical, type CompleteHistory, type CompleteSource } from '@strandline/delivery';
+import { recordsOfId } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { recordedRows } from '../history/recorded-rows.js';
-import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
 
 interface GapRowsOptions {
   readonly source: CompleteSource;
@@ -12,18 +12,16 @@ interface GapRowsOptions {
 }
 
 /**
- * Finds the rows of a gap that have taken the ids of recorded events.
+ * Finds the rows that may be of a gap, and have taken the ids of recorded events.
  *
  * Suppose that event 7 was delivered, the table was truncated, and a new row 7 committed during a gap. The history has
- * the id 7, so the new row would be pruned although it was never delivered. Only comparing the row with the record
- * shows the difference.
+ * the id 7, so the new row would be pruned although it was never delivered. So a row is kept unless it has the whole
+ * fingerprint of a record. That also keeps the rows of a pipeline with another mapping, until its gap is repaired.
  *
  * That is needed only for ids that were recorded before an open gap, so pruning usually reads no row.
  */
 export class GapRows {
   readonly #options: GapRowsOptions;
-  /** By pipeline. */
-  readonly #matchers = new Map<string, RowMatcher>();
 
   constructor(options: GapRowsOptions) {
     this.#options = options;
@@ -32,38 +30,36 @@ export class GapRows {
   /**
    * Returns the ids whose rows must be kept.
    *
-   * @param pipeline a pipeline with the same key mapping as the source
    * @param isMoved whether its offset has changed since its owner last ran, which may have left a gap that has no note
    *   yet
+   * @param idOf gives a row's id in that pipeline
    */
-  async among(pipeline: string, isMoved: boolean, ids: readonly string[]): Promise<ReadonlySet<string>> {
+  async among(
+    pipeline: string,
+    isMoved: boolean,
+    ids: readonly string[],
+    idOf: (id: string) => string,
+  ): Promise<ReadonlySet<string>> {
     const { source, opening, store, lists } = this.#options;
     const notes = await HistoryNotes.read(lists, pipeline);
     const gapAt = isMoved ? Infinity : latestOpenGap(notes);
     if (gapAt === -Infinity) return new Set();
-    const known = await store.lookUp(pipeline, ids.filter(isReusableId), { entries: true });
-    const records = [...known]
-      .map(([id, recorded]) => recordsOfId(id, recorded))
-      .filter((ofId) => ofId.some(({ stamp }) => (stamp?.committedAt ?? 0) <= gapAt))
-      .flat();
-    const matcher =
-      this.#matchers.get(pipeline) ?? new RowMatcher({ store, lists, pipeline }, notes, source.keyMapping);
-    this.#matchers.set(pipeline, matcher);
+    const reusable = ids.filter(isReusableId);
+    const known = await store.lookUp(pipeline, reusable.map(idOf), { entries: true });
+    const records = reusable.flatMap((id) => {
+      const recorded = known.get(idOf(id));
+      const ofId = recorded === undefined ? [] : recordsOfId(id, recorded);
+      return ofId.some(({ stamp }) => (stamp?.committedAt ?? 0) <= gapAt) ? ofId : [];
+    });
     const found = new Set(records.map(({ id }) => id));
-    const withoutKey: string[] = [];
     const outbox = found.size === 0 ? null : await source.outbox(opening);
     try {
-      for await (const [record, row] of recordedRows({ outbox, history: store, pipeline }, records)) {
-        if (row !== null && !matcher.matches(record, row)) continue;
-        found.delete(record.id);
-        if (row === null || !matcher.lacksKey(record) || known.get(record.id)?.spans.length !== 0) continue;
-        withoutKey.push(record.id);
-        await matcher.lookForReuse(record, row);
-      }
+      for await (const [record, row] of recordedRows({ outbox, history: store, pipeline }, records))
+        if (row === null || isIdentical(record, row)) found.delete(record.id);
     } finally {
       await outbox?.close();
     }
-    return matcher.hasFoundReuse || found.size > 0 ? new Set([...found, ...withoutKey]) : found;
+    return found;
   }
 }
 

@@ -218,20 +218,13 @@ export class HistoryGuard {
     return (this.#hasKeptRows = this.#pinned.length > 0);
   }
 
-  /**
-   * The ids that `GapRows` finds in any history. A pipeline with another key mapping is skipped, because the rows are
-   * read with the pruning pipeline's mapping, and cannot be compared with its records.
-   */
+  /** The ids that `GapRows` finds in any history. */
   async #gapRows(ids: readonly string[]): Promise<ReadonlySet<string>> {
-    const { gapRows, registry, pipeline: own } = this.#options;
+    const { gapRows } = this.#options;
     const found = new Set<string>();
-    for (const { pipeline, isContinuous, isMoved } of this.#recordings) {
+    for (const { pipeline, isContinuous, isMoved, idOf } of this.#recordings) {
       if (gapRows === undefined || isContinuous || ids.length === 0) continue;
-      if (pipeline !== own) {
-        const mapping = await registry.keyMappingOf(pipeline);
-        if (mapping === null || mapping !== (await registry.keyMappingOf(own))) continue;
-      }
-      for (const id of await gapRows.among(pipeline, isMoved, ids)) found.add(id);
+      for (const id of await gapRows.among(pipeline, isMoved, ids, idOf)) found.add(id);
     }
     return found;
   }

@@ -15,7 +15,7 @@ import { pause, within } from '@strandline/core/timing';
 import {
   decodeProgress,
   errorFields,
-  matchRow,
+  differs,
   isRetryable,
   type Background,
   type CompleteHistory,
@@ -107,7 +107,7 @@ export async function hasReusedIds(
     const keyChecksum = keys.get(id);
     const stamp = keyChecksum === undefined ? undefined : { keyChecksum, committedAt: 0 };
     // A row that cannot be compared is no sign of reuse.
-    if (row !== null && matchRow({ checksum, stamp }, row) === 'other') return true;
+    if (row !== null && differs({ checksum, stamp }, row)) return true;
   }
   return false;
 }

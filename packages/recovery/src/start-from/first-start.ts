@@ -16,7 +16,7 @@ import {
 } from '@strandline/core';
 import {
   decodeProgress,
-  matchRow,
+  isIdentical,
   loadProgress,
   PipelineError,
   repairPosition,
@@ -186,9 +186,7 @@ async function* entriesUpTo(
       signal.throwIfAborted();
       yield events.slice(from, from + rows.length).map((event, index) => {
         const [entry, row] = [entryOf(event, false), rows[index] ?? null];
-        // If the comparison is inconclusive, the row counts as the event's: the entry of an undeliverable event has its
-        // content anyway.
-        return row !== null && !isUndeliverable(row) && matchRow(entry, row) !== 'other'
+        return row !== null && !isUndeliverable(row) && isIdentical(entry, row)
           ? entry
           : entryOf(event, true);
       });

@@ -2,6 +2,7 @@ import {
   advise,
   asSentence,
   isUndeliverable,
+  keyChecksumOf,
   recordedTimeOf,
   REPAIR_STEPS,
   strandline,
@@ -17,9 +18,9 @@ import {
 import {
   AlreadySettled,
   errorFields,
-  matchRow,
-  matchByContent,
-  matchByKey,
+  differs,
+  fingerprintOf,
+  isIdentical,
   inLog,
   isLogPosition,
   loadProgress,
@@ -28,8 +29,7 @@ import {
   repairOf,
   type SavedProgress,
 } from '@strandline/delivery';
-import { wasUndeliverable } from '../history/entries.js';
-import { recordsOfId } from '../history/row-matcher.js';
+import { checksumOf, recordsOfId, wasUndeliverable } from '../history/entries.js';
 import { hasExpired, planOf } from '../history/spans.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
@@ -39,7 +39,6 @@ import { Comparison } from './comparison.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { passedBy, type IsPassed } from './late-rows.js';
 import type { LogGap, MissingRow } from './report.js';
-import { idsReused } from '../history/id-reuse.js';
 import { RENUMBER } from './findings.js';
 
 /*
@@ -176,7 +175,10 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
     }
     if (report.gap !== null) return null;
     if (serverDoubt !== null) {
-      log.warn(idsReused(RENUMBER), serverDoubt.problem.replace(RENUMBER.remedy, '').trim());
+      log.warn(
+        warning('PIPELINE_LOG_INCOMPLETE', RENUMBER),
+        serverDoubt.problem.replace(RENUMBER.remedy, '').trim(),
+      );
       await timeline.notes.setDoubt('reused ids', serverDoubt, { isAccepted: false });
     }
     if (unexplained === 0)
@@ -284,10 +286,12 @@ async function findShifted(
   for (const { event: stored, checksum } of await waitingLetters(context)) {
     const event = events.get(stored.id);
     if (event === undefined) continue;
-    const verdict = matchRow({ key: stored.key, checksum }, event, { sameStrand: true });
-    // The verdict is `unknown` for an undeliverable row. The transaction then tells it from a new row with the same id.
+    // An undeliverable row has no checksum. The transaction then tells it from a new row with the same id.
     const isSame =
-      verdict === 'unknown' ? event.transaction.id === stored.transaction.id : verdict === 'same';
+      stored.key === event.key &&
+      (wasUndeliverable({ checksum })
+        ? event.transaction.id === stored.transaction.id
+        : !differs({ checksum }, event));
     if (isSame && isLogPosition(stored.position) && compare(event.position, stored.position) !== 0)
       return event.id;
   }
@@ -323,13 +327,13 @@ async function findShifted(
     (step) =>
       step.generation === 0 && step.isTable && planOf(step.span) !== null && compare(step.start, start) <= 0,
   );
-  // In the remaining tests, a row whose match with a record is `unknown` does not refute the log.
+  // In the remaining tests, a row that cannot be compared with its record does not refute the log.
   const isRepeated = (event: OutboxEvent): boolean =>
     recorded
       .get(event.id)
       ?.entries?.some(
         (entry) =>
-          matchRow(entry, event) === 'same' &&
+          isIdentical(entry, event) &&
           (repairs.some(({ span }) => span.id === entry.span) ||
             steps.some((step) => step.span.id === entry.span && compare(entry.position, step.end) <= 0)),
       ) === true;
@@ -338,8 +342,8 @@ async function findShifted(
   // the new log has it after the offset, positions have shifted.
   const emptied = steps.filter(({ span }) => hasExpired(span) && compare(span.after, start) <= 0);
   const isExpiredRepeat = (event: OutboxEvent): boolean =>
-    matchByContent({ checksum: recorded.get(event.id)?.expiredChecksum }, event, { exactText: true }) ===
-      'same' && emptied.some(({ span }) => recordedTimeOf(event.transaction) < (span.since ?? ''));
+    recorded.get(event.id)?.expiredChecksum === checksumOf(event) &&
+    emptied.some(({ span }) => recordedTimeOf(event.transaction) < (span.since ?? ''));
   // A settled range also covers positions without events. If 40 to 60 is settled, and an undelivered event has shifted
   // from 65 to 55, a start would skip it. Ranges beyond the checkpoint do not count: the history may lack their events,
   // and a start on a new server drops them.
@@ -349,7 +353,10 @@ async function findShifted(
     const isRemapped = transaction.commitTime < timeline.notes.keysChangedAt;
     return (
       known !== undefined &&
-      (isRemapped || recordsOfId(id, known).some((record) => matchByKey(record, key) !== 'other'))
+      (isRemapped ||
+        recordsOfId(id, known).some((record) =>
+          [null, keyChecksumOf(key)].includes(fingerprintOf(record).key),
+        ))
     );
   };
   const isPassedOver = (event: OutboxEvent): boolean =>

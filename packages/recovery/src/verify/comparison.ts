@@ -1,6 +1,7 @@
 import {
   advise,
   compareIdentities,
+  isReusableId,
   isUndeliverable,
   strandline,
   warning,
@@ -33,13 +34,10 @@ import { waitingLetters } from './parked-keys.js';
 import { RecentRows } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
-import { findRestartedId } from './restarted-ids.js';
 import { RowCheck, wholeHistory } from './row-check.js';
 import { unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
 
 const REPORTED_ROWS = 100;
-/** The rows that `findRestartedId` reads. */
-const FIRST_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */
 const PROGRESS_INTERVAL = 5_000;
 
@@ -49,8 +47,8 @@ interface ComparisonOptions {
    * Set for the check of a new server's log, which accepts less evidence that a row is accounted for:
    *
    * - A dead letter does not account for its row. Unless the history has the event, the log must have it.
-   * - If a failover has lost commits, a recorded id does not account for a row until their contents have been compared.
-   *   Event 7 may have been delivered and then lost, and a new row may have taken the id 7.
+   * - A recorded id does not account for a row until their contents have been compared. Event 7 may have been
+   *   delivered, and the log may omit a new row 7. That is spared only if all ids are UUIDs and no commit was lost.
    */
   readonly isStrict?: boolean;
 }
@@ -80,9 +78,7 @@ interface Read extends Pick<Compared, 'log' | 'gaps'> {
   readonly counts: Record<Reason, number>;
 }
 
-type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & {
-  readonly reused: string | null;
-};
+type Listed = Pick<VerifyReport, 'missing' | 'undeliverable' | 'missingRows'> & { readonly changed: number };
 
 /**
  * One comparison of the outbox table with everything that accounts for a row: the history, the unread log, an
@@ -103,7 +99,7 @@ export class Comparison {
   /** Null if all rows are compared. */
   #recentRows: RecentRows | null = null;
   #erasures: Erasures | undefined;
-  #firstIds: readonly string[] | undefined;
+  #hasReusableIds = false;
   #records = 0;
   #loggedAt = performance.now();
 
@@ -202,7 +198,7 @@ export class Comparison {
   async #forget(): Promise<void> {
     await this.close();
     [this.#join, this.#knownTypes] = [new IdJoin(), new IdTypes()];
-    [this.#recentRows, this.#firstIds] = [null, undefined];
+    this.#recentRows = null;
   }
 
   async #read(restarted: Restarted | undefined): Promise<Read> {
@@ -217,7 +213,7 @@ export class Comparison {
       onRows: (ids) => {
         this.#count(ids.length, 'table');
         rowTypes.add(ids);
-        this.#firstIds ??= ids.slice(0, FIRST_ROWS);
+        this.#hasReusableIds ||= ids.some(isReusableId);
       },
       log: async () => {
         if (restarted !== undefined) await readAfter(context, restarted.resume, onIds);
@@ -265,10 +261,11 @@ export class Comparison {
       (isNewServer && (await context.recovery.isUnproven(inLog(log.offset))));
     // During any repair, lost commits are assumed, because the span that shows them may expire before their repair has
     // ended.
-    const hasLostIds =
-      isStrict && (timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
+    const mayHaveOldIds =
+      isStrict &&
+      (this.#hasReusableIds || timeline?.hasLostCommits === true || repairOf(log.offset.watermark) !== null);
     this.#check =
-      timeline !== null && (hasGap || hasLostIds) ? new RowCheck(context, timeline, gaps, lost) : null;
+      timeline !== null && (hasGap || mayHaveOldIds) ? new RowCheck(context, timeline, gaps, lost) : null;
     if (this.#recentRows === null) await this.#addSettled();
     else await this.#addRecent(this.#recentRows, timeline, gaps, log.offset.watermark);
     if (!isStrict) await this.#addDeadLetters();
@@ -307,7 +304,7 @@ export class Comparison {
     // After the id column has changed its type, the old rows match no record, and are reported as unknown instead of
     // missing. With a gap they count as missing, because some of them really are.
     const isUnknown = isRetyped && !hasGap;
-    const { reused, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
+    const { changed, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
       : { ...listed, unknown: 0 };
@@ -324,7 +321,7 @@ export class Comparison {
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId()),
-      reused,
+      changed,
       hasGoneBack: isUnusable && log.offset.behind === 'SQL store',
       savedFrom: isUnusable ? otherAddress(context.config, log.offset.saved) : null,
       hidden,
@@ -339,7 +336,8 @@ export class Comparison {
     const isWhole = log.kept?.isComplete === true && gaps.length === 0 && listed.missing === 0;
     const ofGaps = isWhole ? [] : gapDoubts(findings);
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
-    const serverDoubt = isStrict && !hasGap ? await this.#serverDoubt() : null;
+    const unsure = isStrict && !hasGap ? (this.#check?.unsure ?? null) : null;
+    const serverDoubt = unsure === null ? null : unsureRows(unsure);
     const doubts = distinct([
       ...notes.openDoubts,
       ...(serverDoubt === null ? [] : [serverDoubt]),
@@ -360,6 +358,7 @@ export class Comparison {
           .toSorted()
           .at(-1) ?? '',
       ...missing,
+      ...(changed > 0 && { changed }),
       order: outbox.order,
       gap,
       risks: risksOf(findings, missing.missing),
@@ -367,19 +366,18 @@ export class Comparison {
     return { report, log, gaps, gapDoubts: ofGaps, serverDoubt };
   }
 
-  async #serverDoubt(): Promise<Doubt | null> {
-    // With a horizon, the content of every recorded row has been compared, either when the horizon was stored or just
-    // now.
-    if (this.isBounded) return null;
-    const id =
-      this.#check === null ? await findRestartedId(this.#context, this.#firstIds ?? []) : this.#check.unsure;
-    return id === null ? null : unsureRows(id);
-  }
-
   /** After `run`: the missing rows as they are now, in the order of the scan. */
   async *missing(): AsyncGenerator<readonly MissingRow[]> {
     for await (const events of this.missingEvents())
-      yield events.map((event) => missingRowOf(event, this.#context.config));
+      yield events.map((event) => ({
+        ...missingRowOf(event, this.#context.config),
+        ...(this.isChanged(event.id) && { changed: true }),
+      }));
+  }
+
+  /** After `run`: whether the row with this id differs from every record of the id. */
+  isChanged(id: string): boolean {
+    return this.#check?.changed.has(id) === true;
   }
 
   /** Like `missing`, but yields the rows as events, with their content. */
@@ -510,13 +508,13 @@ export class Comparison {
       missing: 0,
       undeliverable: 0,
       missingRows: [] as MissingRow[],
-      reused: null as string | null,
+      changed: 0,
     };
     for await (const rows of this.missing()) {
       found.missing += rows.length;
       found.undeliverable += rows.filter(({ undeliverable }) => undeliverable !== null).length;
       found.missingRows.push(...rows.slice(0, REPORTED_ROWS - found.missingRows.length));
-      found.reused ??= rows.find(({ id }) => this.#check?.reused.has(id))?.id ?? null;
+      found.changed += rows.filter(({ changed }) => changed).length;
       await late.check(rows);
       if (rows.length > 0) await onMissing?.(rows);
     }

@@ -1,4 +1,4 @@
-import { advise, strandline } from '@strandline/core';
+import { advise, givingUp, strandline, type Remedy } from '@strandline/core';
 import type { Doubt } from '../history/notes.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { LogGap } from './report.js';
@@ -33,8 +33,8 @@ export interface Findings {
   readonly hasRowsWithoutId: boolean;
   /** The id of a missing row that may be older than delivered events of its key. */
   readonly late: string | null;
-  /** The id of a missing row that was recorded with other content. */
-  readonly reused: string | null;
+  /** The number of missing rows that differ from their records. */
+  readonly changed: number;
   /** The log does not continue the offset, and the SQL store has gone back in time, with the history. */
   readonly hasGoneBack: boolean;
   /** The address from which the offset was last saved, if the log does not continue it and the config has another. */
@@ -59,9 +59,17 @@ export function unsureRows(example: string): Doubt {
   return {
     code: 'reused-ids',
     problem:
-      `Ids seem to have been reused, and rows such as ${example} cannot be told from the earlier events that had their ids. They count as delivered, so a repair leaves them out. ` +
+      `Ids may have been reused, and rows such as ${example} cannot be told from the earlier events that had their ids. They count as delivered, so a repair leaves them out. ` +
       RENUMBER.remedy,
   };
+}
+
+/** The operator's answer that the changed rows are the recorded events. With their number, it covers no row that changes later. */
+export function acceptingChanged(rows: number): Remedy {
+  return givingUp(
+    advise`run ${strandline('verify', '--accept-changed', String(rows))} first.`,
+    'any new event among them',
+  );
 }
 
 /** The doubts that describe the present. An operator cannot accept them, only remove their cause. */
@@ -90,13 +98,6 @@ export function gapDoubts({
       problem: `Part of the log was never read, and ${evidence}. Events whose rows were deleted are lost, and cannot be listed.`,
     });
   }
-  if (check !== null && check.counts.hasUnchecked && check.reused.size > 0) {
-    doubts.push({
-      code: 'unrecorded',
-      problem:
-        'Part of the log was never read, and ids were reused. A new row cannot be told from an undeliverable one that had its id.',
-    });
-  }
   if (check !== null && check.unsure !== null) doubts.push(unsureRows(check.unsure));
   if (isBaselineUnsure || gaps.some(({ isHidden }) => isHidden)) {
     doubts.push({
@@ -116,7 +117,7 @@ export function gapDoubts({
 }
 
 export function risksOf(
-  { gap, isKept, late, reused, isRetyped, hidden, abandonsStart, check, hasGoneBack, savedFrom }: Findings,
+  { gap, isKept, late, changed, isRetyped, hidden, abandonsStart, check, hasGoneBack, savedFrom }: Findings,
   missing: number,
 ): readonly string[] {
   const risks: readonly (string | false)[] = [
@@ -135,8 +136,8 @@ export function risksOf(
     typeof check?.unsure === 'string' &&
       missing > 0 &&
       `It may deliver rows before earlier ones of their keys, which it leaves out. ${unsureRows(check.unsure).problem}`,
-    reused !== null &&
-      `Some ids, such as ${reused}, were delivered with other content: they were reused, or the rows were updated or reformatted. It delivers them as new events: a receiver that deduplicates will drop them, and an inbox will apply them. If they were reused, other rows may be missing too, so first see docs/guides/verify.md#reused-ids. If the payload column's type has changed, first see docs/runbooks/schema-change.md#changing-the-payloads-type.`,
+    changed > 0 &&
+      `It delivers the rows that differ from their records (${String(changed)}) as new events, with new idempotency keys. That is right if their ids were reused. If they are the recorded events, and were only updated or reformatted, ${acceptingChanged(changed).remedy}`,
     isRetyped &&
       missing > 0 &&
       'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',

@@ -1,4 +1,5 @@
 import {
+  isSameTime,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type OutboxEvent,
@@ -7,7 +8,7 @@ import {
 } from '@strandline/core';
 import {
   deadLetterPages,
-  matchRow,
+  differs,
   isLogPosition,
   repairPosition,
   type RepairPosition,
@@ -222,10 +223,8 @@ async function isRecordedWithKey(
   { event }: WaitingLetter,
 ): Promise<boolean> {
   const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
-  const row = { key: event.key, transaction: event.transaction };
   return (recorded.get(event.id)?.entries ?? []).some(
-    ({ key, transaction }) =>
-      matchRow({ key, transaction }, row, { sameStrand: true, sameCommit: true }) === 'same',
+    ({ key, transaction }) => key === event.key && isSameTime(transaction, event.transaction),
   );
 }
 
@@ -259,8 +258,8 @@ async function inTable(
     letter,
   }));
   const found: WaitingLetter[] = [];
-  // An `unknown` match counts as the dead letter's row, because a retry would read that row too.
+  // A corrected row counts as an undeliverable letter's, because a retry would read that row too.
   for await (const [record, row] of recordedRows(context, records))
-    if (row !== null && matchRow(record, row, { sameStrand: true }) !== 'other') found.push(record.letter);
+    if (row?.key === record.key && !differs(record, row)) found.push(record.letter);
   return found;
 }

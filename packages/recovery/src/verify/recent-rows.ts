@@ -1,8 +1,8 @@
 import { addTallies, NO_ROWS, type Position, type RecordedId, type RowTally } from '@strandline/core';
-import { overlay, ROWS_PER_QUERY, type CompleteHistory } from '@strandline/delivery';
+import { differs, overlay, ROWS_PER_QUERY, type CompleteHistory } from '@strandline/delivery';
 import type { OpenGap } from '../coverage/gaps.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
-import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
+import { recordsOfId } from '../history/entries.js';
 import type { Timeline } from '../history/timeline.js';
 import type { Horizon } from '../ledger/records.js';
 import { idsOf } from '../repair/baseline.js';
@@ -83,6 +83,7 @@ export class RecentRows {
     // The checked rows are still there. Callers only test these counts against 0, so one row stands for all.
     check.counts.kept += 1;
     check.counts.keptBeforeGaps += 1;
+    check.counts.hasIdentical = true;
   }
 
   /**
@@ -170,8 +171,8 @@ export class RecentRows {
     known: ReadonlyMap<string, RecordedId>,
     onKnown: OnKnown,
   ): Promise<RowTally> {
-    const { outbox, history: store, lists, pipeline, config } = this.#context;
-    const matcher = new RowMatcher({ store, lists, pipeline }, notes, config.source.keyMapping);
+    const { outbox, config } = this.#context;
+    const changes = notes.mappingChanges(config.source.keyMapping);
     const ids = [...known.keys()];
     let tally = NO_ROWS;
     for await (const [rows, from] of rowsWithIds(outbox, ids)) {
@@ -181,7 +182,7 @@ export class RecentRows {
         if (
           !row ||
           recorded?.pending !== false ||
-          !recordsOfId(id, recorded).every((one) => matcher.matches(one, row))
+          recordsOfId(id, recorded).some((one) => differs(one, row, changes))
         )
           throw new NoShortcut(CHANGED);
       }
@@ -210,5 +211,5 @@ export function areMany(recent: number, checked: number): boolean {
 
 export function requireUnchanged(check: RowCheck): void {
   if (check.counts.gone > 0) throw new NoShortcut('a delivered row was deleted');
-  if (check.showsReuse) throw new NoShortcut(CHANGED);
+  if (check.reused.size > 0) throw new NoShortcut(CHANGED);
 }

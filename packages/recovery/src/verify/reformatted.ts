@@ -1,7 +1,7 @@
-import { hasSpelling, isUndeliverable, type IdChecksum } from '@strandline/core';
-import { matchByContent, inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
+import { isUndeliverable, type IdChecksum, type OutboxEvent } from '@strandline/core';
+import { differs, inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
-import { entryOf, pairOf } from '../history/entries.js';
+import { changedChecksumOf, entryOf, pairOf } from '../history/entries.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -13,12 +13,12 @@ import { unfinishedRepair } from './unfinished-repair.js';
 
 /*
  * A migration can rewrite every payload, as a change from `json` to `jsonb` does when it reorders the fields. Row 7
- * then no longer has the checksum that was recorded for event 7. A comparison tries the usual spellings of the same
- * JSON, but if none has that checksum, it takes the row for another event.
+ * then no longer has the checksum that was recorded for event 7.
  *
  * Such a row was either reformatted, or updated, or is a new row with the same id. By accepting reformatted rows, the
  * operator rules out an update. Only the log can rule out a new row, because it has every insert. So a row is accepted
- * if the log since its event was read without a gap, and has no other insert of its id.
+ * if the log since its event was read without a gap, and has no other insert of its id. After a gap, the operator
+ * must have ruled out a new row too, with `--accept-changed`.
  */
 
 /** The rows that wait in memory for one reading of the log. */
@@ -62,20 +62,36 @@ export async function acceptReformatted(context: VerifyContext): Promise<Reforma
       counts.refused += page.length - proven.length;
     }
   };
-  for await (const [page, isUnbroken] of recordsOf(context, timeline))
+  for await (const [page, isUnbroken] of recordsOf(context, timeline)) {
+    const vouched = isUnbroken
+      ? undefined
+      : await history.accepted(
+          pipeline,
+          page.map(({ id }) => id),
+        );
     for await (const [{ id, checksum }, row] of recordedRows(context, page)) {
       signal.throwIfAborted();
       // A record that cannot be compared with its row has no checksum to replace.
-      if (row === null || checksum === null || matchByContent({ checksum }, row) !== 'other') continue;
+      if (row === null || checksum === null || !differs({ checksum }, row)) continue;
       // Only a JSON payload can have been reformatted. Any other is refused, because an application may have emptied
       // the payloads of old rows.
-      if (isUnbroken && !isUndeliverable(row) && hasSpelling(row.payloadText, () => true))
+      if ((isUnbroken || vouched?.get(id) === changedChecksumOf(row)) && isJson(row))
         changed.push({ id, recorded: checksum, checksum: pairOf(checksum, row) });
       else counts.refused += 1;
       if (changed.length >= BATCH) await flush();
     }
+  }
   await flush();
   return counts;
+}
+
+function isJson(row: OutboxEvent): boolean {
+  try {
+    JSON.parse(row.payloadText ?? '');
+    return !isUndeliverable(row);
+  } catch {
+    return false;
+  }
 }
 
 /**
@@ -106,7 +122,7 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
         for (const [index, row] of rows.entries()) {
           const checksum = row && entryOf(events[from + index] ?? row, false).checksum;
           // A row that cannot be compared counts as unchanged.
-          if (row !== null && matchByContent({ checksum }, row) === 'other') count += 1;
+          if (row !== null && differs({ checksum }, row)) count += 1;
         }
   } catch (error) {
     // A running owner has released the log, or there is a gap, which `unreadAmong` reports.

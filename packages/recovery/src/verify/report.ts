@@ -10,6 +10,8 @@ export interface MissingRow {
   readonly type: string | null;
   /** The code of the error that keeps a repair from delivering it, such as `PG_NULL_KEY`; null if there is none. */
   readonly undeliverable: string | null;
+  /** Its id is recorded with another key, type or payload. It is a new row with a reused id, or was updated or reformatted. */
+  readonly changed?: true;
 }
 
 /** The log does not continue the saved offset, so the pipeline stops there until it is repaired. */
@@ -44,6 +46,8 @@ export interface VerifyReport {
   readonly missing: number;
   /** How many of the missing rows a repair leaves out. */
   readonly undeliverable: number;
+  /** Present if some of the missing rows are `changed`: their number. */
+  readonly changed?: number;
   /** The first 100 missing rows. `onMissing` gets all of them. */
   readonly missingRows: readonly MissingRow[];
   /** The columns that missing rows are listed and repaired by. Their commit order is unknown. */
@@ -77,11 +81,16 @@ export interface VerifyOptions {
    * repairs then take them as they are, if the log shows that their ids were not reused.
    */
   readonly acceptReformatted?: boolean | undefined;
+  /**
+   * Confirms that the `changed` rows are the recorded events, so that no repair delivers them. It is their number, from an earlier
+   * report, and nothing is accepted if that has changed.
+   */
+  readonly acceptChanged?: number | undefined;
   /** Cancels the comparison when it aborts. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted'> {
+export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted' | 'acceptChanged'> {
   /** Called before anything is changed; throw to cancel. Without it, a repair with `risks` is refused. */
   readonly review?: ((report: VerifyReport) => unknown) | undefined;
   /**

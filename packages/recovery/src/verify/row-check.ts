@@ -1,7 +1,7 @@
 import {
+  isReusableId,
   isUndeliverable,
   recordedTimeOf,
-  UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
   type OutboxEvent,
@@ -11,17 +11,18 @@ import {
 import { readAhead } from '@strandline/core/timing';
 import {
   AlreadySettled,
-  matchRow,
+  differs,
   inLog,
+  isIdentical,
   isSameLog,
   rowPages,
   ROWS_PER_QUERY,
   UNKNOWN_KEY,
+  type MappingChanges,
 } from '@strandline/delivery';
-import { recordedRows } from '../history/recorded-rows.js';
-import { wasUndeliverable, withAccepted } from '../history/entries.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
+import { asAccepted, changedChecksumOf, recordsOfId, wasUndeliverable } from '../history/entries.js';
 import { erasedRecords, withoutErased } from '../history/erasure-marks.js';
-import { recordsOfId, RowMatcher } from '../history/row-matcher.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -59,24 +60,24 @@ export function wholeHistory({ steps }: Timeline): HistoryPart {
  * Compares each recorded event with the row that has its id now.
  *
  * After a gap, an id alone does not show that its row was delivered. Suppose that event 7 was delivered, and during the
- * gap the table was truncated and got a new row 7. The history has that id, but the row must count as missing. Only its
- * key and content show the difference.
+ * gap the table was truncated and got a new row 7. The history has that id, so only the fingerprint shows the difference.
+ * Row 7 may also have been updated, which looks the same. It counts as missing until an operator has decided.
  *
  * Reading the rows also shows whether the outbox deletes them. If recorded rows are gone, rows of the gap may be gone
  * too, and a repair cannot bring those back.
  */
 export class RowCheck {
-  /** Ids that were recorded for another row than the one that has them now. */
+  /** The ids that have a record from which their row differs, and those of them that have no record which it fits. */
   readonly reused = new Set<string>();
-  counts: RowCounts = { entries: 0, kept: 0, keptBeforeGaps: 0, gone: 0, deleted: 0, hasUnchecked: false };
+  readonly changed = new Set<string>();
+  counts: RowCounts = { entries: 0, kept: 0, keptBeforeGaps: 0, gone: 0, deleted: 0 };
   /** The number of entries iterated so far, including those whose rows an earlier process has checked. */
   #passed = 0;
   readonly #recent = new RecentEntries();
   readonly #firstGap: number;
-  readonly #contentsChangedAt: string;
+  readonly #changes: MappingChanges;
   readonly #context: VerifyContext;
   readonly #timeline: Timeline;
-  readonly #matcher: RowMatcher;
   readonly #lost: LostLog | null;
   /** The keys with a recorded event that a repair will repeat. */
   readonly #repairedKeys = new Set<string>();
@@ -85,20 +86,19 @@ export class RowCheck {
   constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[], lost: LostLog | null) {
     this.#lost = lost;
     this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
-    this.#contentsChangedAt = timeline.notes.contentsChangedAt(context.config.source.keyMapping);
+    this.#changes = timeline.notes.mappingChanges(context.config.source.keyMapping);
     this.#context = context;
     this.#timeline = timeline;
-    const { history: store, lists, pipeline, config } = context;
-    this.#matcher = new RowMatcher({ store, lists, pipeline }, timeline.notes, config.source.keyMapping);
   }
 
-  /** The id of a row that counts as delivered and may be a new one: ids were reused, and its event expired without its key. */
+  /**
+   * The id of a row that counts as delivered, and may be a new one. If ids have started over, a new row can equal its record, or
+   * have one that lacks a part of its fingerprint. So all rows are in doubt if one has changed, or if none is certainly the same.
+   */
   get unsure(): string | null {
-    return this.showsReuse ? (this.counts.withoutKey ?? null) : null;
-  }
-
-  get showsReuse(): boolean {
-    return this.reused.size > 0 || this.#matcher.hasFoundReuse;
+    return this.changed.size > 0 || this.counts.hasIdentical !== true
+      ? (this.counts.firstKept ?? null)
+      : null;
   }
 
   /** Whether a job that deletes rows by age may have reached those of a gap. Pruning spares them. */
@@ -171,7 +171,7 @@ export class RowCheck {
       const found = await read();
       this.counts.entries = this.#passed;
       if (span < this.#firstGap) this.counts.keptBeforeGaps += found.length;
-      if (!this.showsReuse) await progress?.saveIfDue(this.counts);
+      if (this.reused.size === 0) await progress?.saveIfDue(this.counts);
       return found;
     };
     const settled = (records: readonly { readonly id: string }[]): string[] =>
@@ -187,9 +187,6 @@ export class RowCheck {
       }
     }
     if (!hasExpiredIds) return;
-    // An earlier release did not compare the keys of expired ids, so progress that it has saved counts only up to here.
-    if (this.counts.withoutKey === undefined)
-      this.counts = { ...this.counts, entries: this.#passed, withoutKey: null };
     // The expired ids are read last. An entry that expires during the check moves to them, and so is still found.
     for await (const page of history.rememberedChecksums(pipeline)) {
       onRecorded(page.map(({ id }) => id));
@@ -299,59 +296,63 @@ export class RowCheck {
     this.counts.deleted += unexplained.filter(
       (entry) => owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore,
     ).length;
-    const rules = {
-      keysChangedAt: this.#timeline.notes.keysChangedAt,
-      contentsChangedAt: this.#contentsChangedAt,
-    };
-    // Null for a row that is exactly as it was recorded, so that its checksum is computed only once.
-    const changed = rows.map((row, index) =>
-      row && matchRow(entries[index] ?? {}, row, { exactText: true }) === 'same' ? null : row,
-    );
-    const checked = await withAccepted(history, pipeline, entries, changed);
-    // A row whose match is `unknown` counts as delivered, so that no repair repeats it.
-    return entries.filter((entry, index) =>
-      this.#judge(
-        entry,
-        rows[index] ?? null,
-        (row) =>
-          changed[index] === null ||
-          matchRow(checked[index] ?? entry, row, { ...rules, mayLackType: isUndeliverable(row) }) !== 'other',
-      ),
-    );
+    return this.#fitting(entries, rows);
   }
 
   async #matchingExpired(records: readonly RememberedId[]): Promise<readonly RememberedId[]> {
-    const [{ history, pipeline }, matcher] = [this.#context, this.#matcher];
+    const { outbox, history, pipeline } = this.#context;
     const found: RememberedId[] = [];
-    const gone: RememberedId[] = [];
-    for await (const [record, current] of recordedRows(this.#context, records)) {
-      if (current === null) gone.push(record);
-      else {
-        if (this.#judge(record, current, (row) => matcher.matches(record, row))) found.push(record);
-        await matcher.lookForReuse(record, current);
-      }
+    for await (const [rows, from] of rowsWithIds(
+      outbox,
+      records.map(({ id }) => id),
+    )) {
+      const some = records.slice(from, from + rows.length);
+      const gone = some.filter((_, index) => rows[index] === null);
+      this.counts.gone += (await withoutErased(history, pipeline, gone)).length;
+      found.push(...(await this.#fitting(some, rows)));
     }
-    this.counts.gone += (await withoutErased(history, pipeline, gone)).length;
-    const ids = found.filter((record) => matcher.lacksKey(record)).map(({ id }) => id);
-    if (ids.length === 0 || this.counts.withoutKey !== null) return found;
-    // If the id also has an unexpired entry that the row matches, the row's key has been compared there.
-    const known = await history.lookUp(pipeline, ids);
-    this.counts.withoutKey =
-      ids.find((id) => known.get(id)?.spans.length === 0 || this.reused.has(id)) ?? null;
     return found;
   }
 
-  #judge(
-    { id, checksum }: { readonly id: string; readonly checksum: number | null },
-    row: OutboxEvent | null,
-    matches: (row: OutboxEvent) => boolean,
-  ): boolean {
-    if (row === null) return false;
-    const isSame = matches(row);
-    if (isSame) this.counts.kept += 1;
-    else this.reused.add(id);
-    this.counts.hasUnchecked ||= isSame && checksum === UNDELIVERABLE_CHECKSUM;
-    return isSame;
+  /** The records whose rows, at the same index, exist and do not differ from them, or were accepted by an operator. */
+  async #fitting<Record extends RememberedId>(
+    records: readonly Record[],
+    rows: readonly (OutboxEvent | null)[],
+  ): Promise<readonly Record[]> {
+    const { history, pipeline } = this.#context;
+    const others = new Map<Record, OutboxEvent>();
+    for (const [index, record] of records.entries()) {
+      const row = rows[index] ?? null;
+      if (row === null) continue;
+      if (isIdentical(record, row)) this.#keep(row, true);
+      else if (differs(record, row, this.#changes)) others.set(record, row);
+      else this.#keep(row, false);
+    }
+    const ids = [...others.keys()].map(({ id }) => id);
+    const accepted = ids.length === 0 ? undefined : await history.accepted(pipeline, ids);
+    const known = ids.length === 0 ? undefined : await history.lookUp(pipeline, ids, { entries: true });
+    for (const [record, row] of others) {
+      const fits = (one: RememberedId): boolean =>
+        !differs(asAccepted(one, row, accepted), row, this.#changes);
+      if (fits(record) || accepted?.get(row.id) === changedChecksumOf(row)) {
+        others.delete(record);
+        this.#keep(row, true);
+        continue;
+      }
+      this.reused.add(record.id);
+      // The row may have been recorded again, with its present content.
+      const ofId = known?.get(record.id);
+      if (ofId === undefined || !recordsOfId(record.id, ofId).some(fits)) this.changed.add(record.id);
+    }
+    return records.filter((record, index) => rows[index] !== null && !others.has(record));
+  }
+
+  #keep(row: OutboxEvent, isCertain: boolean): void {
+    this.counts.kept += 1;
+    // A repair could not deliver an undeliverable row either.
+    if (!isReusableId(row.id) || isUndeliverable(row)) return;
+    this.counts.firstKept ??= row.id;
+    this.counts.hasIdentical ||= isCertain;
   }
 }
 

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { position } from '../../../delivery/test/helpers/fixtures.js';
 import { IDENTITY } from '../../../delivery/test/helpers/scripted-log.js';
+import { HistoryNotes, listsOf } from '../../src/history/notes.js';
+import { acceptChanged } from '../../src/verify/changed-rows.js';
 import { refuteLog } from '../../src/verify/change-of-server.js';
 import type { Compared } from '../../src/verify/comparison.js';
 import { recordedRanges } from '../../src/verify/recorded-ranges.js';
 import { acceptReformatted } from '../../src/verify/reformatted.js';
-import { findRestartedId } from '../../src/verify/restarted-ids.js';
 import { whyUnsafe } from '../../src/verify/safety.js';
 import {
   catchesUp,
@@ -25,7 +26,11 @@ import { bypassesLog, compared, contextAfter, logs } from './context.js';
 
 const EXPIRED = [...RUNS, historyExpires];
 const LOSES_3 = [commits('c'), logIsGoneThrough(3)];
-const [LATE, REUSED] = ['after newer events', 'delivered with other content'];
+const LATE = 'after newer events';
+const CHANGED = { doubts: ['reused-ids'], risks: ['before earlier ones', 'differ from their records (1)'] };
+const changesKeys: Act = async ({ config }) => {
+  await (await HistoryNotes.read(listsOf(config), config.name)).setKeysChanged();
+};
 
 interface Expected {
   readonly missing?: string;
@@ -62,20 +67,27 @@ test.each<[string, string, readonly Act[], Expected]>([
     'a row of the gap has an old id',
     'missing',
     [...LOSES_LOG, updatesRow(1)],
-    { missing: '1,3,4', risks: [REUSED] },
+    { missing: '1,3,4', ...CHANGED },
   ],
   [
     'it differs only in its key',
     'missing',
     [...LOSES_LOG, bypassesLog('c', 1)],
-    { missing: '1,3,4', risks: [REUSED] },
+    { missing: '1,3,4', ...CHANGED },
   ],
   [
     'it has an expired id',
     'missing',
     [...EXPIRED, ...LOSES_3, bypassesLog('c', 1)],
-    { missing: '1,3', risks: [REUSED] },
+    { missing: '1,3', ...CHANGED },
   ],
+  [
+    'the mapping has changed, and no row has its recorded key',
+    'missing',
+    [...LOSES_LOG, changesKeys, bypassesLog('x', 1), bypassesLog('y', 2)],
+    { missing: '3,4', doubts: ['reused-ids'], risks: ['before earlier ones'] },
+  ],
+  ['one row still has it', 'missing', [...LOSES_LOG, changesKeys, bypassesLog('x', 1)], { missing: '3,4' }],
   [
     'it has an id from before the history',
     'missing',
@@ -93,7 +105,7 @@ test.each<[string, string, readonly Act[], Expected]>([
 test.each<[string, string | null, readonly Act[]]>([
   ['the rows are kept', null, LOSES_LOG],
   ['rows get deleted', 'to be in the table', [...LOSES_LOG, deletesRow(1)]],
-  ['an id was reused', 'needs confirmation', [...LOSES_LOG, updatesRow(1)]],
+  ['a row differs from its record', 'reused', [...LOSES_LOG, updatesRow(1)]],
   [
     'an operator has skipped rows',
     'offset was moved',
@@ -133,6 +145,9 @@ test('an unattended repair also needs an order, deliverable rows, a lost log and
 test.each<[string, string | undefined, readonly Act[]]>([
   ['continues the offset', undefined, [...RUNS, commits('ab')]],
   ['omits a row', 'omits row 9', [...RUNS, bypassesLog('a', 9)]],
+  ['omits a row with an old id', 'omits row 2', [...RUNS, bypassesLog('a', 2)]],
+  ['omits one with an expired id', 'omits row 2', [...EXPIRED, bypassesLog('a', 2)]],
+  ['omits one that differs only in its payload', 'omits row 2', [...RUNS, updatesRow(2)]],
   ['has a delivered event after the offset', 'row 2 is not where', [...RUNS, logs('b', 2)]],
   ['has its id with another key', undefined, [...RUNS, logs('c', 2)]],
   ['has its id with another payload', undefined, [...RUNS, logs('b', 2, { payloadText: '1' })]],
@@ -143,12 +158,28 @@ test.each<[string, string | undefined, readonly Act[]]>([
   );
 });
 
-test.each<[string, string | null, readonly Act[]]>([
-  ['an updated row', null, [...RUNS, updatesRow(2)]],
-  ['a row of another key', '2', [...RUNS, bypassesLog('a', 2)]],
-  ['such a row with an expired id', '2', [...EXPIRED, bypassesLog('a', 2)]],
-])('with %s, the id that has started over is %s', async (_, id, story) => {
-  expect(await findRestartedId(await contextAfter(story), ['1', '2'])).toBe(id);
+test.each<[string, readonly Act[]]>([
+  ['payload', [...LOSES_LOG, updatesRow(1)]],
+  ['key', [...LOSES_LOG, bypassesLog('c', 1)]],
+  ['key, after its entry has expired', [...EXPIRED, commits('ab'), logIsGoneThrough(4), bypassesLog('c', 1)]],
+])('a row with another %s needs no repair once it is accepted', async (_, story) => {
+  const context = await contextAfter(story);
+  await expect(acceptChanged(context, 2)).rejects.toThrow('is 1, and not 2');
+  expect((await compared(context)).report).toMatchObject({
+    changed: 1,
+    missingRows: [{ id: '1', changed: true }, {}, {}],
+  });
+  await acceptChanged(context, 1);
+  const after = await compared(context);
+  expect(after.report.missingRows.map(({ id }) => id)).toEqual(['3', '4']);
+  expect(await whyUnsafe(context, { ...after, orderProblem: null })).toBeNull();
+});
+
+test('after a gap, a row counts as reformatted only once it is accepted as the recorded event', async () => {
+  const context = await contextAfter([...SKIPS, updatesRow(1)]);
+  await acceptChanged(context, 1);
+  expect(await acceptReformatted(context)).toEqual({ accepted: 1, refused: 0 });
+  expect((await compared(context)).report.changed).toBeUndefined();
 });
 
 test.each<[string, number, number, readonly Act[]]>([

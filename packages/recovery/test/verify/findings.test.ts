@@ -6,7 +6,7 @@ import type { RowCheck } from '../../src/verify/row-check.js';
 
 const check = (counts: Partial<RowCounts>, more: Partial<RowCheck> = {}): RowCheck =>
   ({
-    counts: { kept: 1, deleted: 0, hasUnchecked: false, ...counts },
+    counts: { kept: 1, deleted: 0, ...counts },
     reused: new Set(),
     unsure: null,
     mayHaveAgedOut: false,
@@ -25,7 +25,7 @@ const NOTHING: Findings = {
   abandonsStart: false,
   hasRowsWithoutId: false,
   late: null,
-  reused: null,
+  changed: 0,
   hasGoneBack: false,
   savedFrom: null,
   hidden: null,
@@ -37,9 +37,7 @@ test.each<[string, string[], Partial<Findings>]>([
   ['it looks so, but has a recorded row', [], { looksEmptied: true }],
   ['all recorded rows were replaced', ['deleted-rows'], { check: check({ kept: 0 }, { reused }) }],
   ['a new type of id explains the absent rows', [], { isRetyped: true, check: check({ deleted: 1 }) }],
-  ['a row was undeliverable', [], { check: check({ hasUnchecked: true }) }],
-  ['ids were reused as well', ['unrecorded'], { check: check({ hasUnchecked: true }, { reused }) }],
-  ['an id expired without its key', ['reused-ids'], { check: check({}, { unsure: '1' }) }],
+  ['a delivered row may be a new one', ['reused-ids'], { check: check({}, { unsure: '1' }) }],
   ['rows have no id', ['missing-ids'], { hasRowsWithoutId: true }],
 ])('if %s, a gap leaves the doubts %j', (_, codes, findings) => {
   expect(gapDoubts({ ...NOTHING, ...findings }).map(({ code }) => code)).toEqual(codes);
@@ -51,6 +49,7 @@ test.each<[risk: string, needsMissingRows: boolean, Partial<Findings>]>([
   ['takes the offset from another server (db2)', false, { savedFrom: 'db2' }],
   ['may deliver rows that were delivered before', false, { hasGoneBack: true }],
   ['gives up the rest of the startFrom', false, { abandonsStart: true }],
+  ['delivers the rows that differ from their records (2)', false, { changed: 2 }],
   ['may leave out whole tables', true, { hidden: 'A grant is missing.' }],
   ['may deliver rows before earlier ones', true, { check: check({}, { unsure: '1' }) }],
   ['delivers earlier rows again', true, { isRetyped: true }],

@@ -1,6 +1,7 @@
 import { allowFor } from '../exemptions.js';
 import { FORKED, lastEventOf } from './continuity.js';
 import type { Row } from './database.js';
+import { isDamaged } from './events.js';
 import { nameOf, PIPELINE } from './oracle.js';
 import { pointOf } from './positions.js';
 import type { Fault, Scheduled } from './scenario.js';
@@ -96,6 +97,20 @@ export class Faults {
       problem.includes('No record shows that a lost event had reached the handler')
     )
       this.#world.oracle.broken('a lost commit is reported as not delivered', nameOf(this.#lostHandled));
+  }
+
+  /** A message or a report has this text. Without a whole record of any row, nothing shows that the ids have not started over. */
+  said(text: string): void {
+    if (!text.includes('cannot be told from the earlier events')) return;
+    const world = this.#world;
+    const isRemembered = (row: Row): boolean =>
+      world.scenario.setup.forgetsKeys !== true &&
+      world.mayHaveExpired(row) &&
+      world.effects.some((effect) => effect.row === row);
+    const hasWholeRecord = world.oracle.owed.some(
+      (row) => !isDamaged(row) && world.isInTable(row) && (world.isRecorded(row) || isRemembered(row)),
+    );
+    this.mayStop ||= allowFor('noFingerprint', !hasWholeRecord);
   }
 
   warnedOfEarlierGap(): void {

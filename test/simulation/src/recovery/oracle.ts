@@ -54,8 +54,6 @@ export interface Facts {
   letterOf(row: Row): 'waiting' | 'repaired' | 'skipped' | null;
   isDeadLetterOfNeighbour(row: Row): boolean;
   isInTable(row: Row): boolean;
-  /** An earlier row had its id. */
-  hasOldId(row: Row): boolean;
   /** The log still has it, or an unfinished repair may deliver it. */
   isComing(row: Row): boolean;
   /** The application deletes its rows as a rule, or a row of the history is gone. */
@@ -69,8 +67,6 @@ export interface Facts {
   readonly hasForgottenNeighbour: boolean;
   readonly isInRepair: boolean;
   readonly wasOffsetSet: boolean;
-  /** The operator has confirmed a repair that takes rows with another text for new events. */
-  readonly wereTakenForNew: boolean;
 }
 
 /**
@@ -157,8 +153,6 @@ export class Oracle {
       if (!isWaiting && this.excuses.has(earlier)) continue;
       if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
-      if (exempt('unacceptedReformat', this.#facts.wereTakenForNew && this.#metByRepair.has(earlier)))
-        continue;
       if (exempt('readAfterRepair', isWaiting && this.#isBehindRepair(earlier, row))) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
       this.broken(isWaiting ? 'a dead letter is overtaken' : this.#lossOf(earlier), detail);
@@ -266,8 +260,7 @@ export class Oracle {
     if (isAwaited && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour))
       this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
     if (hasRead(PIPELINE) || this.#facts.letterOf(row) !== null || !this.#isJudged(row, exempt)) return;
-    if (!exempt('prunedUnderOldId', this.#facts.hasOldId(row) && this.excuses.has(row)))
-      this.broken('prune deletes an unread row', nameOf(row));
+    this.broken('prune deletes an unread row', nameOf(row));
   }
 
   /** Everything has settled. */
@@ -332,10 +325,7 @@ export class Oracle {
   }
 
   #isTraceless(row: Row, accepts: typeof exempt): boolean {
-    const isComing = this.#facts.isComing(row);
-    if (accepts('disguisedRow', this.#facts.isDisguised(row) && (this.excuses.has(row) || !isComing)))
-      return true;
-    return !isComing && this.#isDeletedWithoutTrace(row, accepts);
+    return !this.#facts.isComing(row) && this.#isDeletedWithoutTrace(row, accepts);
   }
 
   #isDeletedWithoutTrace(row: Row, accepts: typeof exempt): boolean {

@@ -32,8 +32,9 @@ class Judgement {
     );
   }
 
-  judge(command: string, verdict: string, { gap }: VerifyReport): void {
+  judge(command: string, verdict: string, { gap, doubts }: VerifyReport): void {
     const { oracle, faults, seen } = this.#world;
+    for (const { problem } of doubts) faults.said(problem);
     if (gap !== null) faults.reported(gap.code, gap.problem);
     if (verdict === 'complete' && allowFor('outdatedAnswer', faults.rewinds !== this.#rewinds)) return;
     seen.verdicts += 1;
@@ -73,8 +74,16 @@ export async function acceptsAll(world: World): Promise<boolean> {
 /** Repairs without a review first, as a script would, and with one if the repair asks for it. */
 export async function repair(world: World, killAfter: number | null): Promise<Outcome<RepairReport>> {
   const outcome = await repairOnce(world, killAfter, false);
-  const asks = outcome.kind === 'failed' && outcome.code === 'VERIFY_CONFIRMATION';
-  return asks ? repairOnce(world, killAfter, true) : outcome;
+  if (outcome.kind !== 'failed' || outcome.code !== 'VERIFY_CONFIRMATION') return outcome;
+  // The operator knows whether ids have ever started over.
+  const changed = /--accept-changed (\d+)/.exec(outcome.message)?.[1];
+  if (changed !== undefined && !world.rows.some((row) => world.hasOldId(row))) {
+    const accepted = await world.runIn(new Client(world, 'verify'), COMMAND_TIMEOUT, (pipeline) =>
+      pipeline.verify({ acceptChanged: Number(changed) }),
+    );
+    if (accepted.kind !== 'done') return accepted;
+  }
+  return repairOnce(world, killAfter, true);
 }
 
 async function repairOnce(
@@ -85,8 +94,9 @@ async function repairOnce(
   const judgement = new Judgement(world);
   const review = (found: VerifyReport): void => {
     world.reviewedBelow = Infinity;
+    for (const { problem } of found.doubts) world.faults.said(problem);
     world.wereTakenForNew ||=
-      world.wereTextsRestored && found.risks.some((risk) => risk.includes('with other content'));
+      world.wereTextsRestored && found.risks.some((risk) => risk.includes('differ from their records'));
     if (found.risks.some((risk) => risk.includes('after newer events')))
       for (const row of world.oracle.owed)
         if (world.isInTable(row) && found.missingRows.some(({ id }) => id === row.id))

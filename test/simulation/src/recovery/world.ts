@@ -8,7 +8,7 @@ import type { Client } from './client.js';
 import { Database, type Row, type Taken } from './database.js';
 import { finish } from './ending.js';
 import { Erasures } from './erasures.js';
-import { isDamaged, rowNumberOf } from './events.js';
+import { rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
 import { limitEvidence } from './horizon.js';
 import { Moves } from './moves.js';
@@ -133,6 +133,7 @@ export class World implements Facts {
       const { code } = error;
       this.seen.stops += 1;
       this.faults.reported(code, error.message);
+      this.faults.said(error.message);
       const asks = this.hasUnaccepted && error.message.includes('The automatic repair was refused');
       const omitted = /it omits row (\S+)\./.exec(error.message)?.[1];
       const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
@@ -230,6 +231,7 @@ export class World implements Facts {
   loggerOf({ name }: Process): Logger {
     const write = (fields: object, message: string): void => {
       if (message.includes('those of an earlier gap')) this.faults.warnedOfEarlierGap();
+      this.faults.said(message);
       this.seen.bounded += Number('isBounded' in fields && fields.isBounded === true);
       this.seen.unbounded += Number(message.endsWith('comparing all rows'));
       this.say(() => `${name} logs: ${message} ${JSON.stringify(fields)}`);
@@ -378,16 +380,9 @@ export class World implements Facts {
     return expires && !sharedStore && this.faults.undeleted.has(row);
   }
 
-  isDisguised({ id, key, n }: Row): boolean {
-    const older = this.rows.slice(
-      0,
-      Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow)),
-    );
-    // The expired entry of an undeliverable row has no checksum.
-    const damaged = this.scenario.setup.expires ? this.rows.slice(0, n).filter(isDamaged) : [];
-    const { forgetsKeys = false } = this.scenario.setup;
-    const alike = damaged.filter((row) => forgetsKeys || row.fate === 'keyless' || row.key === key);
-    return [...older, ...alike].some((row) => row.id === id);
+  isDisguised({ id, n }: Row): boolean {
+    const older = Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow));
+    return this.rows.slice(0, older).some((row) => row.id === id);
   }
 
   get hasNeighbour(): boolean {

@@ -1,4 +1,4 @@
-import { Option, type Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
 import { withJson, withPipeline, withYes } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
 import { untilStopped } from '../../process/signals.js';
@@ -20,6 +20,9 @@ saved. It stops the processes there, and keeps them from starting again. It asks
 After a gap in the log of an outbox that deletes its rows, nobody can tell which events were lost. verify says so until
 you run it with --accept.
 
+After a gap, a row that differs from the event with its id is listed as missing and changed. A repair delivers it as a new
+event. If it is the recorded event, and was only updated, run --accept-changed first, with the number of such rows.
+
 After a change such as json to jsonb, rows differ from their recorded checksums. --accept-reformatted confirms that no
 payload was updated, so that rebuilds and repairs take the rows as they are. It refuses any row whose id may have been reused.
 
@@ -32,6 +35,12 @@ Exit codes:
   5    cannot tell: no row is known to be missing, but events may have been lost; or reformatted rows were refused
 `;
 
+function parseRows(text: string): number {
+  if (!/^\d+$/.test(text))
+    throw new InvalidArgumentError('Use the number of changed rows that verify has printed.');
+  return Number(text);
+}
+
 export function addVerify(program: Command, runner: CommandRunner): void {
   withYes(withJson(withPipeline(program.command('verify'))))
     .description('list outbox rows that were never delivered, and deliver them')
@@ -42,9 +51,17 @@ export function addVerify(program: Command, runner: CommandRunner): void {
         'declare that this database has replaced the one at another address, and repair',
       )
         .implies({ repair: true })
-        .conflicts('acceptReformatted'),
+        .conflicts(['acceptChanged', 'acceptReformatted']),
     )
     .option('--accept', 'accept that events may have been lost, and stop reporting it')
+    .addOption(
+      new Option(
+        '--accept-changed <rows>',
+        'accept that the rows which differ from their records, this many, are the recorded events',
+      )
+        .argParser(parseRows)
+        .conflicts(['repair', 'acceptReformatted']),
+    )
     .addOption(
       new Option(
         '--accept-reformatted',

@@ -1,13 +1,14 @@
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
 import { amount, printable, table } from '../../output/text.js';
 
-export function rowText({ id, key, type, undeliverable }: MissingRow): string {
+export function rowText({ id, key, type, undeliverable, changed }: MissingRow): string {
   const fields = [
     `id=${id}`,
     ...(key === null ? [] : [`key=${key}`]),
     ...(type === null ? [] : [`type=${type}`]),
   ];
   if (undeliverable !== null) fields.push(`undeliverable=${undeliverable}`);
+  if (changed === true) fields.push('changed');
   return `missing  ${fields.map(printable).join('  ')}\n`;
 }
 

@@ -19,6 +19,7 @@ export interface VerifyCommandOptions extends PipelineFlags {
   readonly repair?: true;
   readonly failover?: true;
   readonly accept?: true;
+  readonly acceptChanged?: number;
   readonly acceptReformatted?: true;
   readonly yes?: true;
 }
@@ -33,8 +34,14 @@ export async function verify(
   const output = new VerifyOutput(pipeline.name, options.json === true, streams);
   try {
     if (options.repair === true) return await repair(pipeline, options, streams, output, signal);
-    const { accept, acceptReformatted } = options;
-    const report = await pipeline.verify({ onMissing: output.rows, accept, acceptReformatted, signal });
+    const { accept, acceptChanged, acceptReformatted } = options;
+    const report = await pipeline.verify({
+      onMissing: output.rows,
+      accept,
+      acceptChanged,
+      acceptReformatted,
+      signal,
+    });
     await output.end(report, null);
     const isRefused = report.verdict === 'complete' && (report.reformatted?.refused ?? 0) > 0;
     return isRefused ? exitCodes.unknown : EXIT_CODES[report.verdict];

@@ -11,9 +11,9 @@ import {
 import {
   checksumOf,
   discardedAmong,
-  matchByContent,
-  matchByKey,
-  matchLetter,
+  differs,
+  fingerprintOf,
+  mayBeEventOf,
   isLogPosition,
   pages,
   UNKNOWN_KEY,
@@ -27,11 +27,11 @@ import {
 import {
   erasedDeliveries,
   expiredRecordOf,
+  HistoryNotes,
   isCut,
   isVoid,
   listsOf,
   recordedRows,
-  RowMatcher,
 } from '@strandline/recovery';
 import { inspect } from '../locate.js';
 
@@ -113,7 +113,7 @@ export class EventStates {
         (await this.#isSkipped(found, entries))
       )
         outcomes.set(nameOf(found), found.outcome);
-    // Unknown counts as skipped, here and in `#isSkipped`, because `delivered` is a promise.
+    // An event that may have been discarded counts as skipped, as in `#isSkipped`, because `delivered` is a promise.
     const marked = await discardedAmong(this.#store, name, withUnknownKey(entries));
     const erased = [...(await erasedDeliveries(this.#store, name, entries))];
     for (const event of [
@@ -176,7 +176,7 @@ export class EventStates {
         this.#deadLetters.list({ key, state }, { after, limit: 1_000 }),
       ))
         for (const letter of page.filter(({ event }) => event.id === id)) {
-          if (own.some((entry) => matchLetter(letter, entry) !== 'other')) return true;
+          if (own.some((entry) => mayBeEventOf(letter, entry))) return true;
           hasOther = true;
         }
     return !hasOther;
@@ -190,8 +190,9 @@ export class EventStates {
   ): Promise<RecordedEntry | undefined> {
     for (const entry of entries) {
       const span = spans.find(({ id }) => id === entry.span);
-      // Unknown counts as the event, whose row has got its key since.
-      if (matchByKey(entry, key) === 'other' || span === undefined || isVoid(span, spans)) continue;
+      // An entry without a key counts as the event, whose row has got its key since.
+      const recordedKey = fingerprintOf(entry).key ?? keyChecksumOf(key);
+      if (recordedKey !== keyChecksumOf(key) || span === undefined || isVoid(span, spans)) continue;
       if (!isCut(span) || !isLogPosition(entry.position)) return entry;
       this.#log ??= await inspect(this.#context);
       if (this.#log.compare(entry.position, span.through) <= 0) return entry;
@@ -206,23 +207,14 @@ export class EventStates {
   ): AsyncGenerator<readonly [Event, OutboxEvent]> {
     const { name: pipeline, source, signal, log } = this.#context;
     if (events.length === 0) return;
-    const matcher = await RowMatcher.read(
-      { store: this.#store, lists: listsOf(this.#config), pipeline },
-      source.keyMapping,
-    );
+    const { keysChangedAt } = await HistoryNotes.read(listsOf(this.#config), pipeline);
     const outbox = await source.outbox({ pipeline, signal, log });
     const records = events.map((event) => ({ ...expiredRecordOf(event.id, known.get(event.id)), event }));
     const context = { outbox, history: this.#store, pipeline };
     try {
-      for await (const [record, row] of recordedRows(context, records)) {
-        const { event } = record;
-        // Unknown counts as the recorded row, unless ids were reused.
-        if (row?.key !== event.key || matchByContent(record, row) === 'other') continue;
-        const isNew = matcher.lacksKey(record)
-          ? await matcher.lookForReuse(record, row)
-          : !matcher.matchesKey(record, row);
-        if (!isNew) yield [event, row];
-      }
+      for await (const [record, row] of recordedRows(context, records))
+        if (row?.key === record.event.key && !differs(record, row, { keysChangedAt }))
+          yield [record.event, row];
     } finally {
       await outbox?.close();
     }

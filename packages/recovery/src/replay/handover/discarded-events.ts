@@ -10,7 +10,7 @@ import {
 import {
   discardedAmong,
   discardMarksOf,
-  matchRow,
+  differs,
   isLogPosition,
   recordedPosition,
   repairOf,
@@ -84,7 +84,7 @@ export class DiscardedEvents {
     });
     const found = await discardedAmong({ discarded: this.#marked }, name, candidates);
     const discarded = new Set(
-      [...found].flatMap(([{ event, isLater }, verdict]) => (verdict === 'unknown' && isLater ? [] : event)),
+      [...found].flatMap(([{ event, isLater }, isCertain]) => (!isCertain && isLater ? [] : event)),
     );
     return events.filter((event) => !discarded.has(event));
   }
@@ -134,8 +134,8 @@ function recordsOf(
     checksum: recorded?.expiredChecksum ?? UNDELIVERABLE_CHECKSUM,
   };
   const { checksum } = latest;
-  // If the comparison is inconclusive, the row counts as the recorded one, corrected since.
-  return matchRow({ checksum }, event) !== 'other' || accepted === pairOf(checksum, event) ? [latest] : [];
+  // If the record has no checksum, the row counts as the recorded one, corrected since.
+  return !differs({ checksum }, event) || accepted === pairOf(checksum, event) ? [latest] : [];
 }
 
 /**

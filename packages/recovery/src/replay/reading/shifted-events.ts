@@ -1,5 +1,5 @@
-import type { OutboxEvent, RecordedEntry } from '@strandline/core';
-import { matchRow, storedAs } from '@strandline/delivery';
+import { isSameTime, keyChecksumOf, type OutboxEvent, type RecordedEntry } from '@strandline/core';
+import { differs, storedAs } from '@strandline/delivery';
 import type { Timeline } from '../../history/timeline.js';
 import type { Leg } from './route.js';
 
@@ -26,12 +26,13 @@ export async function withoutShifted(
       ({ step, after, through }) =>
         step?.span.id === span && compare(after, position) < 0 && compare(position, through) <= 0,
     );
-  // If the comparison is inconclusive, the event stays in the replay, because a repeat is better than a loss.
-  const rules = { sameStrand: true, sameCommit: true };
+  // The commit time tells the event from an equal one that has reused its id.
+  const isEntryOf = (event: OutboxEvent, entry: RecordedEntry): boolean =>
+    keyChecksumOf(entry.key) === keyChecksumOf(event.key) &&
+    !differs(entry, event) &&
+    isSameTime(entry.transaction, event.transaction);
   return events.filter(
     (event) =>
-      recorded
-        .get(event.id)
-        ?.entries?.some((entry) => matchRow(entry, event, rules) === 'same' && isReplayed(entry)) !== true,
+      recorded.get(event.id)?.entries?.some((entry) => isEntryOf(event, entry) && isReplayed(entry)) !== true,
   );
 }

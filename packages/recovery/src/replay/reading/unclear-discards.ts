@@ -1,13 +1,15 @@
 import {
   isSameTime,
+  keyChecksumOf,
   type DiscardedEvent,
   type HistoryEntry,
   type HistoryStore,
   type RecordedEntry,
   type RecordedId,
+  type RememberedId,
 } from '@strandline/core';
-import { discardedAmong, matchByContent, matchByKey, isLogPosition, UNKNOWN_KEY } from '@strandline/delivery';
-import { expiredRecordOf } from '../../history/row-matcher.js';
+import { discardedAmong, fingerprintOf, isLogPosition, UNKNOWN_KEY } from '@strandline/delivery';
+import { expiredRecordOf } from '../../history/entries.js';
 
 /*
  * A rebuild leaves out the events that an operator has discarded, and finds them by their marks in the history. A mark
@@ -55,20 +57,18 @@ export function hasPredecessor(
   mayHaveExpired = false,
 ): boolean {
   const [expired, isInsert] = [expiredRecordOf(id, recorded), isLogPosition(event.position)];
-  if (expired.checksum !== null && matchByKey(expired, key) !== 'other')
-    return !mayHaveExpired && (isInsert || matchByContent(expired, event) !== 'same');
+  const { content } = fingerprintOf(event);
+  const isEqual = ({ checksum }: Pick<RememberedId, 'checksum'>): boolean =>
+    content !== null && checksum === content;
+  if (expired.checksum !== null && mayHaveKey(expired, key))
+    return !mayHaveExpired && (isInsert || !isEqual(expired));
   const [first] = entriesFitting(key, recorded);
   if (first === undefined || first === event) return false;
   // A snapshot or a repair can read the same row again, without its original transaction, so only the content can be
   // compared.
-  const byContent = matchByContent(first, event);
-  if (!isInsert || !isLogPosition(first.position)) return byContent !== 'same';
+  if (!isInsert || !isLogPosition(first.position)) return !isEqual(first);
   // The commit time alone is not enough, because a binlog gives it in whole seconds.
-  return (
-    byContent === 'other' ||
-    first.transaction.id !== event.transaction.id ||
-    !isSameTime(first.transaction, event.transaction)
-  );
+  return first.transaction.id !== event.transaction.id || !isSameTime(first.transaction, event.transaction);
 }
 
 /** Finds the marks that fit several recorded events, and returns one of the events for each such mark. */
@@ -96,8 +96,8 @@ export async function unclearDiscards(
         .filter((entry) => hasPredecessor(mark, entry, known.get(mark.id)))
         .map((entry) => ({ ...entry, ...mark })),
     );
-    for (const [{ event }, verdict] of await discardedAmong(store, pipeline, later))
-      if (verdict === 'unknown') found.set(JSON.stringify([event.key, event.id]), event);
+    for (const [{ event }, isCertain] of await discardedAmong(store, pipeline, later))
+      if (!isCertain) found.set(JSON.stringify([event.key, event.id]), event);
   }
   for await (const page of pages) if (waiting.push(...page) >= PAGE) await judge();
   await judge();
@@ -109,6 +109,10 @@ export async function unclearDiscards(
  * have been given this key before the event was discarded.
  */
 function entriesFitting(key: string, recorded: RecordedId | undefined): RecordedEntry[] {
-  const entries = recorded?.entries?.filter((entry) => matchByKey(entry, key) !== 'other') ?? [];
+  const entries = recorded?.entries?.filter((entry) => mayHaveKey(entry, key)) ?? [];
   return entries.sort((a, b) => a.span - b.span);
+}
+
+function mayHaveKey(record: RecordedEntry | RememberedId, key: string): boolean {
+  return [null, keyChecksumOf(key)].includes(fingerprintOf(record).key);
 }

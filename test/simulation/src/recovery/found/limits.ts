@@ -30,6 +30,18 @@ export const limits: readonly Found[] = [
     ),
   },
   {
+    name: 'the only recorded row was undeliverable, and is corrected before the log is lost',
+    scenario: scenario(
+      1,
+      { log: 'slot', onGap: 'repair' },
+      {
+        commits: [undeliverable, commit(2200, 'a')],
+        faults: [{ at: 2300, kind: 'lose log', down: 200 }],
+        commands: [{ at: 1000, kind: 'retry' }],
+      },
+    ),
+  },
+  {
     name: 'a row in a lost log has the id and key of an expired, undeliverable one',
     scenario: scenario(
       1,

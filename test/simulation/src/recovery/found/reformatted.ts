@@ -2,6 +2,32 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
   {
+    name: 'a row that fits one of its two records was taken for a sign of reused ids',
+    scenario: scenario(
+      1799123488,
+      {
+        onGap: 'repair',
+        log: 'slot',
+        expires: true,
+        slowest: 400,
+        overflows: true,
+        checks: false,
+        offersServer: true,
+        orderedBy: 'id',
+        forgetsKeys: true,
+        horizon: 'wrapped',
+      },
+      {
+        commits: [commit(187, 'b'), commit(1980, 'bcc'), commit(2008, 'c')],
+        faults: [
+          { at: 2559, kind: 'purge log', lag: 60, down: 50 },
+          { at: 3430, kind: 'lose log', down: 100 },
+        ],
+        commands: [{ at: 2872, kind: 'reformat' }],
+      },
+    ),
+  },
+  {
     name: 'a confirmed repair took restored texts for new rows, and their entries expired',
     scenario: scenario(
       790012697,
