@@ -1,5 +1,6 @@
 export { verdictOf } from './coverage/coverage.js';
 export { distinct, type OpenGap } from './coverage/gaps.js';
+export { checkRewind } from './coverage/rewind.js';
 export type { Projection } from './erase/context.js';
 export { erase, type KeyErasure } from './erase/erase.js';
 export type { ClosingRebuild, ErasedPipeline, EraseReport, Remainder } from './erase/report.js';

@@ -195,12 +195,6 @@ export const EXEMPTIONS = {
       'The pipeline can mistake the omitted row for one of those that you skipped, and then only warns.',
     neededBy: ['recovery', 'a new log omits a row with an old id, after an operator has skipped another'],
   },
-  uncheckedLog: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      "Some events do not come again, because the new server's log omits them. The pipeline has not noticed that: when it first connected to the new server, it checked only the log after its offset.",
-    neededBy: ['recovery', 'the offset was moved back over a parked event that the new log omits'],
-  },
   undeletedRow: {
     page: 'docs/reference/rare-faults.md',
     sentence:
@@ -240,24 +234,6 @@ export const EXEMPTIONS = {
     sentence:
       'The repair asks for confirmation if it abandons a log that still exists or moves the pipeline to another database, or if it may deliver a row twice or after newer events of its key.',
     neededBy: ['recovery', 'the offset goes back into a skipped part, and a repair delivers the rest of it'],
-  },
-  lateInReplay: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      'The replay can deliver the row of that warning after the newer events of its key, as 2, 1, because the history has the row where the repair put it.',
-    neededBy: ['recovery', 'a confirmed repair records a dead letter that the offset was moved past'],
-  },
-  omittedInReplay: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      "If a replay reports that the server's log may omit events, an omitted event that a repair has delivered can follow newer events of its key.",
-    neededBy: ['recovery', 3108296],
-  },
-  readAfterRepair: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      'The handler gets the event from the log after the rows of the repair, even if those are newer.',
-    neededBy: ['recovery', 'an event came from the log after the newer rows of a repair'],
   },
   unplacedLoss: {
     page: 'docs/reference/rare-faults.md',

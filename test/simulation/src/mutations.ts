@@ -740,6 +740,24 @@ const recovery: readonly Mutation[] = [
     becomes: 'return (later > 0 && revision > 0) ||',
   },
   {
+    name: 'the offset moves back over an unchecked change of server',
+    file: 'recovery/coverage/rewind.js',
+    line: 'if (await isUnchecked(',
+    becomes: 'if (false && await isUnchecked(',
+  },
+  {
+    name: 'the offset moves back over a repair',
+    file: 'recovery/coverage/rewind.js',
+    line: 'if (!isRepair ||',
+    becomes: 'if (true ||',
+  },
+  {
+    name: 'a replay takes the order of a late repair for the right one',
+    file: 'recovery/coverage/late-repairs.js',
+    line: 'return plan !== null &&',
+    becomes: 'return false &&',
+  },
+  {
     name: 'a move in an emptied offset store is taken for an old one',
     file: 'delivery/checkpoint/move.js',
     line: 'if ((read?.epoch ?? 0) >= epoch)',
@@ -826,8 +844,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'every gap counts as repaired in a replay',
     file: 'recovery/coverage/divide.js',
-    line: 'if (isBridged(timeline, step, steps))',
-    becomes: 'if (true)',
+    line: 'if (!isBridged(timeline, step, steps))',
+    becomes: 'if (false)',
   },
   {
     name: 'doubts do not change the verdict',

@@ -11,6 +11,7 @@ import {
   type ReplacedOffset,
 } from '@strandline/core';
 import {
+  checkpointsOf,
   isLogPosition,
   loadProgress,
   PipelineError,
@@ -22,7 +23,7 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { HistoryNotes, listsOf, withoutRefuted, type LogTarget } from '@strandline/recovery';
+import { checkRewind, HistoryNotes, listsOf, withoutRefuted, type LogTarget } from '@strandline/recovery';
 import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
@@ -65,7 +66,7 @@ interface ReplaceOptions {
  * is still running undetected, and keeps the previous offset for `undo`.
  *
  * A change throws `PIPELINE_RUNNING` while any process runs or stands by, `PIPELINE_IDENTITY`,
- * `PIPELINE_POSITION` for a position outside the log, `PIPELINE_OFFSET_MOVED` after a concurrent change, and
+ * `PIPELINE_POSITION` for a position outside the log or a move back over a repair or an unchecked failover, `PIPELINE_OFFSET_MOVED` after a concurrent change, and
  * the errors of the offset store and source.
  */
 export interface OffsetClient {
@@ -228,12 +229,25 @@ export class OffsetOperations implements OffsetClient {
     state: LogState | null,
     review: Review = () => undefined,
   ): Promise<OffsetMove> {
+    if (by !== null && state !== null) await this.#checkRewind(by.watermark, state);
     const move = moveOf(read, by, state);
     await review(move);
     // The review may have taken long.
     await mustNotRun(this.#context);
     await this.#save(this.#context.name, read, by && { ...by, identity: replacing(read, by.identity) });
     return move;
+  }
+
+  async #checkRewind(position: Position, state: LogState): Promise<void> {
+    const [config, { name: pipeline, signal, log }] = [this.#config, this.#context];
+    const [{ history }, checkpoint] = [config, (await checkpointsOf(config)?.load(pipeline))?.checkpoint];
+    if (history !== undefined && checkpoint)
+      await checkRewind(
+        { ...config, history, opening: { pipeline, signal, log } },
+        state,
+        position,
+        checkpoint,
+      );
   }
 
   async #save(name: string, read: Offset | null, by: OffsetChange | null): Promise<void> {

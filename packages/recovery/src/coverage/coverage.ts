@@ -1,5 +1,5 @@
 import { gapName } from '../history/notes.js';
-import { entriesOf, type Stretch } from '../history/stretches.js';
+import type { Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { stretchesOf, type Range } from './divide.js';
 import { mayOmitEvents, mayPrecedeRepairedRows } from './unchecked-log.js';
@@ -13,7 +13,7 @@ export function verdictOf(isMissing: boolean, doubts: readonly unknown[]): Cover
 }
 
 /**
- * A reason why a range lacks events, or may lack them. The first four causes concern the range itself. The others
+ * A reason why a range lacks events, or may lack them. The first five causes concern the range itself. The others
  * concern _older events_: those that precede the history, and that only the outbox table can still supply.
  */
 export type Omission =
@@ -28,6 +28,8 @@ export type Omission =
   | { readonly cause: 'unchecked log' }
   /** A repair just before the range may have rows that committed within it. */
   | { readonly cause: 'earlier repair' }
+  /** A repair in the range has recorded rows after newer events of their keys. */
+  | { readonly cause: 'late repair' }
   /** Older events have expired or were never recorded, and the table was not searched for them. */
   | { readonly cause: 'left out' }
   /** A key is known to have older events, which the range leaves out although the table may still have their rows. */
@@ -48,9 +50,14 @@ export type Omission =
 
 /** Whether the omission is only a possibility, and not a known loss. Only a rebuild is refused for such a doubt. */
 export function isDoubt({ cause }: Omission): boolean {
-  return ['rows unknown', 'rows untracked', 'order unknown', 'unchecked log', 'earlier repair'].includes(
-    cause,
-  );
+  return [
+    'rows unknown',
+    'rows untracked',
+    'order unknown',
+    'unchecked log',
+    'earlier repair',
+    'late repair',
+  ].includes(cause);
 }
 
 export interface Coverage {
@@ -75,11 +82,9 @@ export interface Coverage {
  *   earlier repair
  */
 export async function coverage(timeline: Timeline, range: Range, followsTable = false): Promise<Coverage> {
-  const repeats: Stretch[] = [];
-  const stretches = stretchesOf(timeline, range, repeats);
+  const stretches = stretchesOf(timeline, range);
   const omissions = [
     ...stretches.flatMap((stretch) => omissionsIn(timeline, stretch)),
-    ...(await unrepaired(timeline, repeats)),
     ...(await uncheckedAmong(timeline, stretches)),
     ...(!followsTable && mayPrecedeRepairedRows(timeline, range.after)
       ? [{ cause: 'earlier repair' } as const]
@@ -103,28 +108,4 @@ function omissionsIn(timeline: Timeline, stretch: Stretch): readonly Omission[] 
   if (step === null) return timeline.isInLog(after) ? [] : [{ cause: 'gap', stretch }];
   const doubt = step.isTable ? timeline.notes.gaps.get(gapName(step.span))?.doubts[0] : undefined;
   return doubt === undefined ? [] : [{ cause: 'doubtful repair', problem: doubt.problem }];
-}
-
-/**
- * Checks the stretches that a range leaves out because a repair has the same events. Suppose that row 4 of a gap was
- * deleted before the repair, and the offset was later moved back into the gap. The log then delivered event 4, but the
- * repair lacks it, and so would the range.
- */
-async function unrepaired(timeline: Timeline, repeats: readonly Stretch[]): Promise<readonly Omission[]> {
-  const { history, name } = timeline.request;
-  const ofTable = new Set(timeline.steps.flatMap(({ isTable, span }) => (isTable ? span.id : [])));
-  for (const stretch of repeats)
-    for await (const page of entriesOf(timeline, stretch, { content: false })) {
-      const ids = page.map(({ id }) => id);
-      const recorded = await history.store.lookUp(name, ids);
-      const absent = ids.find((id) => recorded.get(id)?.spans.some((span) => ofTable.has(span)) !== true);
-      if (absent !== undefined)
-        return [
-          {
-            cause: 'doubtful repair',
-            problem: `The repair did not find the row ${absent}, which the log had.`,
-          },
-        ];
-    }
-  return [];
 }

@@ -1,6 +1,5 @@
 import type { Position } from '@strandline/core';
 import { decodePosition, earlierPosition, isLogPosition, recordedPosition } from '@strandline/delivery';
-import { gapName } from '../history/notes.js';
 import type { Step } from '../history/sequence.js';
 import { notRecorded, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -28,10 +27,8 @@ interface Point {
  * Suppose that the history has the log from position 10 to 20 and from 30 to 40. The range from 15 to 35 then has three
  * stretches: 15 to 20, 20 to 30 without a step, and 30 to 35. If a repair within the range has made up for the gap, the
  * repair's rows take the place of the second stretch.
- *
- * @param repeats receives the stretches that are left out because a repair in the range has the same events
  */
-export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[] = []): readonly Stretch[] {
+export function stretchesOf(timeline: Timeline, range: Range): readonly Stretch[] {
   const order = (a: Point, b: Point): number =>
     a.generation - b.generation || timeline.compare(a.position, b.position);
   const { point: from, table } = locate(timeline, range.after);
@@ -49,14 +46,12 @@ export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[]
   });
   const stretches: Stretch[] = [];
   let [reached, after] = [from, table === undefined ? range.after : logPositionOf(table, table.end)];
-  let repeated: readonly Step[] = [];
   for (const step of steps) {
     const { generation } = step;
     const start = { generation, position: step.start };
     const startText = logPositionOf(step, step.start);
     if (order(reached, start) < 0) {
-      if (isBridged(timeline, step, steps)) repeated = repeatsOfRepair(timeline, step, steps);
-      else stretches.push({ step: null, after, through: startText });
+      if (!isBridged(timeline, step, steps)) stretches.push({ step: null, after, through: startText });
       [reached, after] = [start, startText];
     }
     if (step.isTable) {
@@ -67,7 +62,7 @@ export function stretchesOf(timeline: Timeline, range: Range, repeats: Stretch[]
     const through = order(end, to) < 0 ? end : to;
     if (order(reached, through) >= 0) continue;
     const stretch = { step, after, through: timeline.positionIn(step, through.position) };
-    (repeated.includes(step) ? repeats : stretches).push(stretch);
+    stretches.push(stretch);
     [reached, after] = [through, stretch.through];
   }
   return order(reached, to) < 0 ? [...stretches, { step: null, after, through: range.until }] : stretches;
@@ -95,19 +90,6 @@ function isBridged(timeline: Timeline, step: Step, among: readonly Step[]): bool
     ) &&
     stateOf(timeline, follower, among) === 'repaired'
   );
-}
-
-/**
- * The steps that were recorded inside a repaired gap, after the offset was moved back into it. If a repair has
- * delivered a key's events 3 and 4, and the log then repeats only 4, a replay of both steps would give the key 4, 3, 4.
- * So the range uses only the repair.
- */
-function repeatsOfRepair({ notes }: Timeline, step: Step, among: readonly Step[]): readonly Step[] {
-  const plan = notes.gaps.get(gapName(step.span))?.plan ?? null;
-  const repair = among.find(({ span }) => plan !== null && planOf(span) === plan);
-  const rest = among.slice(among.indexOf(step));
-  const end = rest.findIndex(({ span }) => repair === undefined || span.id <= repair.span.id);
-  return rest.slice(0, Math.max(0, end));
 }
 
 function logPositionOf({ generation, span }: Step, position: Position): Position {

@@ -16,6 +16,7 @@ import { openPinned, refuseDuringRepair } from '../replay/reading/recorded-log.j
 import { timelinePosition } from '../replay/reading/replay-start.js';
 import { coverage, type Omission } from '../coverage/coverage.js';
 import { erasedAmong, erasedKeysOf } from '../coverage/erased-keys.js';
+import { lateKeys } from '../coverage/late-repairs.js';
 import { judgeOlderEvents } from '../coverage/older-events.js';
 import type { PlanSettings } from './plan.js';
 
@@ -82,8 +83,13 @@ export class KeyRanges {
       };
       const older = await judgeOlderEvents(timeline, range);
       await older.rows?.join.close();
-      const { omissions } = await coverage(timeline, { after, until }, at.kind === 'older row');
-      this.#omissionsOf = (key) => [...older.omissionsOf(key), ...omissions];
+      const { omissions, stretches } = await coverage(timeline, { after, until }, at.kind === 'older row');
+      const late = await lateKeys(timeline, stretches, keys);
+      this.#omissionsOf = (key) => [
+        ...older.omissionsOf(key),
+        ...omissions,
+        ...(late.has(key) ? [{ cause: 'late repair' } as const] : []),
+      ];
       const doubts = new Map<string, Omission>();
       for (const key of keys)
         for (const one of this.#omissionsOf(key)) if (!isMissing(one, mode)) doubts.set(one.cause, one);

@@ -53,7 +53,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     if (request.plan !== undefined) keepTo(request.plan, plan, held);
     // Find the start again, because entries may have expired since the plan was made. With the old start, their events
     // would be read twice: from the table and from the log.
-    const first = request.fromTable ? await tableStart(timeline) : null;
+    const first = request.fromTable ? await tableStart(timeline, new Set(plan.keys)) : null;
     const start = first && {
       start: { after: first.position, identity: timeline.state.identity },
       isOrigin: first.isOrigin,

@@ -78,6 +78,8 @@ const gap = z.object({
   endsAt: text.optional(),
   /** The end of a new server's log at the repair. That log may omit commits, so the plan's rows can have committed up to here. */
   reaches: text.optional(),
+  /** The plan may have rows that are older than recorded events of their keys. Since 0.8.0. */
+  isLate: z.boolean().optional(),
   doubts: z.array(z.object({ code: oneOf<Doubt['code']>(), problem: text })),
   /** An operator has accepted that the gap may have lost events. */
   isAccepted: z.boolean(),

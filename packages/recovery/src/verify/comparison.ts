@@ -61,6 +61,8 @@ export interface Compared {
   readonly gapDoubts: readonly Doubt[];
   /** Why a new server's log may omit rows, although it has no gap and no row was found missing. */
   readonly serverDoubt: Doubt | null;
+  /** Whether a missing row may be older than a recorded event of its key. */
+  readonly isLate: boolean;
   /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
   readonly orderProblem: string | null;
 }
@@ -363,7 +365,7 @@ export class Comparison {
       gap,
       risks: risksOf(findings, missing.missing),
     };
-    return { report, log, gaps, gapDoubts: ofGaps, serverDoubt };
+    return { report, log, gaps, gapDoubts: ofGaps, isLate: findings.late !== null, serverDoubt };
   }
 
   /** After `run`: the missing rows as they are now, in the order of the scan. */

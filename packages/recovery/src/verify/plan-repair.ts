@@ -260,16 +260,24 @@ function idsReused(): Error {
  */
 async function noteGaps(
   { lists, pipeline }: VerifyContext,
-  { log, gaps, gapDoubts: doubts }: Compared,
+  { log, gaps, gapDoubts: doubts, isLate: hasLateRows }: Compared,
   plan: string | null,
   ofPlan: Pick<GapNote, 'reaches'> = {},
 ): Promise<void> {
   const notes = await HistoryNotes.read(lists, pipeline);
+  // A repair that replaces an unfinished one has the rest of its rows.
+  const isLate = hasLateRows || notes.gaps.get(repairOf(log.offset.watermark)?.plan ?? '')?.isLate === true;
   for (const { name, endsAt } of gaps)
     await notes.setGap(name, { state: 'compared', plan, doubts, ...(endsAt !== undefined && { endsAt }) });
   const followsGap = log.gap !== null || gaps.some(({ endsAt }) => endsAt !== undefined);
   if (plan !== null)
-    await notes.setGap(plan, { state: 'compared', plan, doubts: followsGap ? doubts : [], ...ofPlan });
+    await notes.setGap(plan, {
+      state: 'compared',
+      plan,
+      doubts: followsGap ? doubts : [],
+      isLate,
+      ...ofPlan,
+    });
 }
 
 /**

@@ -31,8 +31,6 @@ export class Faults {
   readonly lostFromRepair = new Set<Row>();
   /** For rows whose positions have shifted: the one that a user can have saved, if the row was settled by then. */
   readonly savedPoints = new Map<Row, number | null>();
-  /** Rows that the log has omitted since after they were handled or parked. */
-  readonly #omittedLate = new Set<Row>();
   /** Where each row was before the latest shift of positions. */
   readonly #unshifted = new Map<Row, number>();
   readonly #world: World;
@@ -123,12 +121,6 @@ export class Faults {
     if (allowFor('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted, ...hidden]);
   }
 
-  /** The offset may have passed these rows before the log was checked. */
-  movingBack(): void {
-    if (allowFor('uncheckedLog', this.#omittedLate.size > 0))
-      for (const row of this.#omittedLate) this.#world.database.omitted.delete(row);
-  }
-
   /** Takes the copy that the fault goes back to, and returns the fault. */
   #prepare(fault: Fault): () => void {
     const { database, offsets, rows } = this.#world;
@@ -139,9 +131,6 @@ export class Faults {
         return this.#silently(() => {
           const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
           for (const row of rows.slice(length)) if (row.point > read) database.omitted.add(row);
-          const parked = rows.filter((row) => this.#world.letterOf(row) !== null);
-          for (const row of [...this.#world.effects.map((effect) => effect.row), ...parked])
-            if (database.omitted.has(row)) this.#omittedLate.add(row);
         });
       }
       case 'shift positions':

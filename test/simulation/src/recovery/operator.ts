@@ -143,7 +143,6 @@ export class Operator {
         });
       case 'offset back': {
         const row = middleRow(world);
-        world.faults.movingBack();
         return this.#whileStopped(() =>
           this.#setOffset(row === undefined ? 'earliest' : { position: positionOf(row.point) }),
         );

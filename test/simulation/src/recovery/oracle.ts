@@ -66,7 +66,6 @@ export interface Facts {
   /** The neighbour has stayed on a cluster that neither the pipeline's history nor its replaced offset names. */
   readonly hasForgottenNeighbour: boolean;
   readonly isInRepair: boolean;
-  readonly wasOffsetSet: boolean;
 }
 
 /**
@@ -88,8 +87,6 @@ export class Oracle {
   readonly excuses = new Map<Row, Excuse>();
   /** The rows that were gone when a repair began, at which time nothing showed that rows get deleted. */
   readonly traceless = new Set<Row>();
-  /** The rows of repairs whose review has warned the operator that they may follow newer events. */
-  readonly late = new Set<Row>();
   /** Rows below this number were committed, or may have been read, while the history was off. */
   unrecordedBelow = 0;
   readonly #facts: Facts;
@@ -153,7 +150,6 @@ export class Oracle {
       if (!isWaiting && this.excuses.has(earlier)) continue;
       if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
-      if (exempt('readAfterRepair', isWaiting && this.#isBehindRepair(earlier, row))) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
       this.broken(isWaiting ? 'a dead letter is overtaken' : this.#lossOf(earlier), detail);
     }
@@ -275,7 +271,6 @@ export class Oracle {
         continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
       if (exempt('undeletedRow', this.#facts.mayBeForgotten(last.row))) continue;
-      if (exempt('readAfterRepair', this.#isBehindRepair(last.row, newest))) continue;
       if (!exempt('confirmedRepair', last.isReviewed))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }
@@ -284,15 +279,6 @@ export class Oracle {
   /** Without the rows that a failover has discarded. */
   effectsOf(key: string): Effect[] {
     return this.#facts.effects.filter(({ row }) => row.key === key && this.owed.includes(row));
-  }
-
-  /** Whether a repair has delivered `newer` without `older`, which it could not find, and the offset was set since. */
-  #isBehindRepair(older: Row, newer: Row): boolean {
-    return (
-      this.#facts.wasOffsetSet &&
-      this.#metByRepair.has(newer) &&
-      (!this.#metByRepair.has(older) || this.#facts.isDisguised(older))
-    );
   }
 
   #noteTable(): void {

@@ -1,17 +1,15 @@
 import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
-import { nameOf, type Oracle } from './oracle.js';
+import { isOrdered, nameOf, type Oracle } from './oracle.js';
 import { KEYS } from './scenario.js';
 
 /** The rows that a replay must have, by the live handler's effects before it began. */
 export class ReplayOracle {
-  readonly #oracle: Oracle;
   readonly #broken: Oracle['broken'];
   readonly #expected: readonly Row[];
 
   constructor(oracle: Oracle, isInRange: (row: Row) => boolean, broken: Oracle['broken']) {
     this.#broken = broken;
-    this.#oracle = oracle;
     this.#expected = KEYS.flatMap((key) => oracle.effectsOf(key).map(({ row }) => row)).filter(isInRange);
   }
 
@@ -19,7 +17,7 @@ export class ReplayOracle {
    * @param replayed the rows that the replay has handled, in order
    * @param isDue whether the replay must have this row of its range
    * @param mayLack whether an exemption covers a due row that is absent
-   * @param mayBeLate whether the replay has warned that the log may omit this row
+   * @param mayBeLate whether the replay has reported that this row may follow newer ones
    */
   completed(
     replayed: readonly Row[],
@@ -36,25 +34,13 @@ export class ReplayOracle {
     for (const key of KEYS)
       this.#checkOrder(
         key,
-        replayed.filter((row) => row.key === key && due.includes(row)),
-        mayBeLate,
+        replayed.filter((row) => row.key === key && due.includes(row) && !mayBeLate(row)),
       );
   }
 
-  /** Where a repair has changed the live order, either order will do. */
-  #checkOrder(key: string, replayed: readonly Row[], mayBeLate: (row: Row) => boolean): void {
-    const live = this.#oracle.effectsOf(key);
-    if (isInOrder(replayed) || !isInOrder(live.map(({ row }) => row))) return;
-    // The rows of which no repair has warned must still be in order.
-    const unreviewed = replayed.filter(
-      (row) => !live.some((effect) => effect.row === row && effect.isReviewed),
-    );
-    const timely = unreviewed.filter((row) => !this.#oracle.late.has(row));
-    if (
-      !exempt('confirmedRepair', isInOrder(unreviewed)) &&
-      !exempt('lateInReplay', isInOrder(timely)) &&
-      !exempt('omittedInReplay', isInOrder(unreviewed.filter((row) => !mayBeLate(row))))
-    )
+  /** A replay has the order of the commits, even where the live handler got another. */
+  #checkOrder(key: string, replayed: readonly Row[]): void {
+    if (!isInOrder(replayed) && !exempt('keylessRow', isInOrder(replayed.filter(isOrdered))))
       this.#broken(
         'a complete replay is out of order',
         `key ${key}: rows ${replayed.map(({ n }) => n).join(' ')}`,

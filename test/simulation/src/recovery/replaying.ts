@@ -46,6 +46,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   // A replay that cannot ask the store does not know of the skip.
   const mayFail = !world.isQuiet && world.scenario.setup.failingCalls > 0;
   const recorded = new Set(world.rows.filter((row) => world.isRecorded(row)));
+  const earlier = repairedIds(world);
   const rowsBefore = world.rows.length;
   // A name of its own keeps it from resuming an earlier one.
   const as = `replay-${String((world.seen.replays += 1))}`;
@@ -105,14 +106,21 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     exempt('deletedWithoutTrace', traceless.has(row)) ||
     exempt('expiredEvents', !isWhole && isExpired(row)) ||
     exempt('placeOfRepair', !isWhole && after !== undefined && world.database.omitted.has(row));
+  const repaired = earlier.union(repairedIds(world));
+  const reportsOrder = JSON.stringify(outcome.value).includes('after newer events');
   expected.completed(
     kept.flatMap(({ replayed }) => replayed),
     (row) => isWhole || isKept(row),
     mayLack,
     (row) => world.discarded.has(row) && !isUnplaced(world, row),
-    (row) => !isWhole && world.database.omitted.has(row),
+    (row) => !isComplete && reportsOrder && repaired.has(row.id),
   );
   return outcome;
+}
+
+function repairedIds({ store }: World): Set<string> {
+  const entries = store.history.all(PIPELINE);
+  return new Set(entries.filter(({ position }) => position.startsWith(SNAPSHOT_PREFIX)).map(({ id }) => id));
 }
 
 function mayHaveGap({ faults, discarded }: World): boolean {

@@ -97,10 +97,6 @@ async function repairOnce(
     for (const { problem } of found.doubts) world.faults.said(problem);
     world.wereTakenForNew ||=
       world.wereTextsRestored && found.risks.some((risk) => risk.includes('differ from their records'));
-    if (found.risks.some((risk) => risk.includes('after newer events')))
-      for (const row of world.oracle.owed)
-        if (world.isInTable(row) && found.missingRows.some(({ id }) => id === row.id))
-          world.oracle.late.add(row);
     if (found.gap !== null) world.faults.reported(found.gap.code, found.gap.problem);
   };
   world.isRepairing = true;

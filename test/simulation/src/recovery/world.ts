@@ -306,10 +306,6 @@ export class World implements Facts {
     };
   }
 
-  get wasOffsetSet(): boolean {
-    return this.faults.wasOffsetSet;
-  }
-
   letterOf(row: Row): ReturnType<Facts['letterOf']> {
     const letters = this.store.letters.all(PIPELINE).filter(({ event }) => rowNumberOf(event) === row.n);
     if (letters.some(({ state }) => state === 'skipped')) return 'skipped';

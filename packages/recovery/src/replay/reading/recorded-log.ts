@@ -22,7 +22,8 @@ import { hasFinished } from '../../history/spans.js';
 import { entriesOf, type Stretch } from '../../history/stretches.js';
 import { Timeline, type TimelineRequest } from '../../history/timeline.js';
 import { coverage } from '../../coverage/coverage.js';
-import { entriesUpTo } from '../../coverage/deleted-rows.js';
+import { entriesUpTo, hasLostRows } from '../../coverage/deleted-rows.js';
+import { afterLateRows, lateKeys } from '../../coverage/late-repairs.js';
 import { stretchesOf } from '../../coverage/divide.js';
 import {
   inSnapshotError,
@@ -176,13 +177,14 @@ async function openRange(
   // An event that was recorded without a key may have got one of these since.
   const keys = wanted && new Set([...wanted, UNKNOWN_KEY]);
   const first =
-    range.fromTable && from === 'earliest' ? await tableStart(timeline) : await startIn(timeline, from);
+    range.fromTable && from === 'earliest' ? await tableStart(timeline, keys) : await startIn(timeline, from);
   const at = decodePosition(first.position);
   const row = at.kind === 'older row' ? at : null;
   const after = row?.history ?? first.position;
   refuseDuringRepair(timeline, after, until);
   // Rows may have been deleted while a replay of them was interrupted.
-  const { isOrigin } = mode === 'rebuild' && row !== null && row.row > 0 ? await tableStart(timeline) : first;
+  const { isOrigin } =
+    mode === 'rebuild' && row !== null && row.row > 0 ? await tableStart(timeline, keys) : first;
   const omissions = new Omissions({ mode, name: range.name }, allowIncomplete || group !== undefined);
   if (first.doubt !== undefined) omissions.sentences.push(first.doubt);
   const start: RangeStart =
@@ -201,6 +203,8 @@ async function openRange(
     // `KeyRanges` reports the doubts of a group once, for all its keys.
     for (const omission of covered.omissions)
       if (group === undefined || isMissing(omission, mode)) omissions.judge(omission);
+    if (group === undefined && (await lateKeys(timeline, covered.stretches, keys)).size > 0)
+      omissions.judge({ cause: 'late repair' });
     // Open the end of the log before the history is read. A busy pipeline would otherwise release it meanwhile, and the
     // group would have to plan twice while its keys are held.
     const tail = covered.stretches.at(-1);
@@ -284,13 +288,20 @@ export async function startIn(timeline: Timeline, from: LogStart): Promise<First
  * The table supplies all events before the history's last gap, and the history all later ones, so that rows need not be
  * merged in between entries. Entries that are past the retention are used too: the pin of an unfinished rebuild has
  * kept them, and an entry with a payload may have no row.
+ *
+ * A late repair of one of the keys counts as a gap, because the table has the right order. That needs all rows, so it does not apply
+ * to a pipeline that is set up to do without them.
  */
-export async function tableStart(timeline: Timeline): Promise<FirstPosition> {
+export async function tableStart(timeline: Timeline, keys?: ReadonlySet<string>): Promise<FirstPosition> {
   const oldest = await timeline.oldest(0);
   const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
   const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
-  const history = stretches[gap]?.through ?? oldest.position;
-  return { position: olderRowPosition({ row: 0, id: '', history }), isOrigin: oldest.isOrigin && gap < 0 };
+  const { request, notes } = timeline;
+  const keepsRows = !request.history.payloads && request.prune === undefined && !hasLostRows(notes);
+  const late = keepsRows ? await afterLateRows(timeline, stretches.slice(gap + 1), keys) : null;
+  const history = late ?? stretches[gap]?.through ?? oldest.position;
+  const isOrigin = oldest.isOrigin && gap < 0 && late === null;
+  return { position: olderRowPosition({ row: 0, id: '', history }), isOrigin };
 }
 
 /** Throws `REPLAY_INCOMPLETE` if the range includes a repair whose rows are not all recorded yet. */

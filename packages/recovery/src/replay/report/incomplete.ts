@@ -67,8 +67,10 @@ export class Omissions implements Asker {
 const OLDER_EVENTS = {
   'earlier repair':
     'A repair on a new server lies just before the range, and may have rows that committed within it. Start before that failover.',
+  'late repair':
+    'A repair has delivered rows after newer events of their keys, and the history has them in that order. See docs/guides/verify.md#rows-that-were-passed-over.',
   'unchecked log':
-    "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others.",
+    "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others, or a repair may supply them after newer events of their keys.",
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
   'rows left out': 'The key has events that are older than the history.',
   'rows deleted': 'Outbox rows that are older than the history have been deleted.',
