@@ -292,7 +292,7 @@ export class PostgresSource implements Source {
   }
 
   /** Null if another process has the slot. */
-  async #open(request: SessionRequest, open: OpenRequest): Promise<SourceStream | null> {
+  async #open(request: SessionRequest, open: StartRequest): Promise<SourceStream | null> {
     const saved = await open.load();
     const session = await openSession(request, saved, saved && { saved, role: 'owner' });
     this.#version = session.server.version;
@@ -310,7 +310,9 @@ export class PostgresSource implements Source {
       const { from, confirmed } = start;
       const access = { slot: request.slot, role: 'owner', signal: open.signal } as const;
       const continuity = await checkContinuity(session, request, from, access);
-      const { lsn } = continuity;
+      const { lsn, gap } = continuity;
+      if (gap !== null && (request.dryRun === true || (gap.isReset && open.isConfirmed !== true)))
+        throw gap.error;
       if (confirmed > lsn)
         throw slotAdvanced({ ...session.slot, name: request.slot, confirmed }, logPosition(lsn, 0));
       await refuseMissingStandby(session.sql);

@@ -40,6 +40,7 @@ export { Replays } from './replays.js';
 export { OwnerRecovery, RECOVERY } from './runner-recovery.js';
 export { isNew } from './start-from/first-start.js';
 export { Origin } from './start-from/origin.js';
+export { findOnlyInLog, hasEventsBeforeGap } from './verify/before-gap.js';
 export { asGap, refuteLog } from './verify/change-of-server.js';
 export { Comparison } from './verify/comparison.js';
 export { openContext, withRepairLock, type VerifyContext } from './verify/context.js';

@@ -126,22 +126,40 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     expect(seen()).toBe('12345');
   });
 
-  test('a dropped outbox loses its waiting events only on MySQL and MariaDB, which say so', async () => {
+  test.each(['a start', 'the repair'])('%s delivers the waiting events of a recreated outbox', async (by) => {
+    const { as, start, ends, write, setUp, runTo, seen } = await projecting(`outbox${String(by.length)}`);
+    await write('1');
+    await runTo('1');
+    await write('2');
+    const like = (table: string): string => (isPostgres ? `(like ${table} including all)` : `like ${table}`);
+    await as(
+      undefined,
+      `create table shape ${like('strandline_outbox')}`,
+      'drop table strandline_outbox',
+      `create table strandline_outbox ${like('shape')}`,
+      insert.replace('paid', '3'),
+    );
+    expect(await setUp(1)).toMatch(/a schema tool has dropped its outbox: run `strandline verify --repair/);
+    if (by === 'a start') {
+      expect(await start('run', ...DOTENV).exitCode()).toBe(1);
+      expect(seen()).toBe('12');
+      await setUp(1);
+    }
+    await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+    expect(seen()).toBe('123');
+  });
+
+  test('a dropped outbox that setup creates again loses no waiting event', async () => {
     const { as, ends, write, setUp, runTo, seen } = await projecting('outbox');
     await write('1');
     await runTo('1');
     await write('2');
     await as(undefined, 'drop table strandline_outbox');
 
-    const advice = await setUp(isPostgres ? 0 : 1);
+    await setUp(isPostgres ? 0 : 1);
     await write('3');
-    if (!isPostgres) {
-      expect(advice).toMatch(/a schema tool has dropped its outbox: run `strandline verify --repair/);
-      expect(await ends(5, 'verify', '--repair', '--yes', ...DOTENV)).toContain(
-        'Events whose rows were deleted are lost',
-      );
-    }
+    if (!isPostgres) await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
     await runTo('3');
-    expect(seen()).toBe(isPostgres ? '123' : '13');
+    expect(seen()).toBe('123');
   });
 });

@@ -335,9 +335,18 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       await pipeline.stop();
       await shop.pay(2);
       await server.recreate(`new${what}`, what);
-      expect(await shop.refusal()).toMatch(RESTORE_THEN_RESET);
+      // A table alone may have been recreated by a migration, so a start first reads the log up to there.
+      const stop = async (): Promise<string> => {
+        if (what !== 'tables') return shop.refusal();
+        await using restarted = shop.define();
+        return await Promise.all([restarted.start(), restarted.finished]).then(
+          () => 'It has stopped.',
+          String,
+        );
+      };
+      expect(await stop()).toMatch(RESTORE_THEN_RESET);
       await shop.setUp();
-      expect(await shop.refusal()).toMatch(RESTORE_THEN_RESET);
+      expect(await stop()).toMatch(RESTORE_THEN_RESET);
       await shop.setUp(true);
       await shop.pay(11);
       await shop.delivers([11, 12]);

@@ -1,6 +1,6 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { STOCK, testDatabase, waitUntil } from '@strandline/test-kit';
-import { deadLetters, postgres, type OutboxEvent } from 'strandline';
+import { deadLetters, postgres, type OutboxEvent, type StrandlineError } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row } from '../shared/postgres-deployment.js';
 
@@ -46,6 +46,61 @@ describe('a change that keeps a row out of the stream', () => {
     expect(app.ids).toEqual([1]);
     await app.continueFromSlot();
     await waitUntil('the row after the gap is handled', () => app.ids.includes(3));
+  });
+
+  describe.each([
+    ['inserts are not published', INSERTS_OFF, INSERTS_ON],
+    [
+      'the table is recreated',
+      `drop table outbox; ${PLAIN}`,
+      `${ALTER} add table outbox; grant select on outbox to public`,
+    ],
+    [
+      'the publication is recreated',
+      'drop publication $name',
+      "create publication $name for table outbox with (publish = 'insert')",
+    ],
+  ])('follows events that only the log has: %s', (_, off, on) => {
+    async function stoppedBeforeGap(): Promise<Deployment> {
+      const app = await Deployment.create(server);
+      await app.startWithRow();
+      await app.release();
+      await app.sql(row(2), row(3), 'delete from outbox', off, row(4), on, row(5));
+      return app;
+    }
+
+    test('a start delivers them, and stops at the gap each time', async () => {
+      await using app = await stoppedBeforeGap();
+      await app.start();
+      await app.failure('PG_PUBLICATION_CHANGED');
+      expect(app.ids).toEqual([1, 2, 3]);
+      await app.release();
+      await app.start();
+      await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
+      await app.delivers(1, 2, 3, 4, 5);
+    });
+
+    test('a repair delivers them first, and gives up none while their key is held', async () => {
+      await using app = await stoppedBeforeGap();
+      await using pipeline = app.define();
+      await pipeline.control.hold('k');
+      await expect(pipeline.repair({ review: () => undefined })).rejects.toThrow(/event 2 precedes the gap/);
+      await pipeline.control.release('k');
+      expect(await pipeline.repair({ review: () => undefined })).toMatchObject({ state: 'completed' });
+      expect(app.ids).toEqual([1, 2, 3, 4, 5]);
+    });
+  });
+
+  test('a repair keeps the slot of a dropped publication', async () => {
+    await using app = await Deployment.create(server);
+    await app.startWithRow();
+    await app.release();
+    await app.sql(row(2), 'delete from outbox', 'drop publication $name', row(3));
+    await using pipeline = app.define();
+    const refusal = await pipeline.repair({ review: () => undefined }).catch((error: unknown) => error);
+    await app.follow(refusal as StrandlineError, 'create publication');
+    await app.repair(await app.failure('PG_PUBLICATION_CHANGED'));
+    await app.delivers(1, 2, 3);
   });
 
   test.each(['committed', 'logged'] as const)(

@@ -1,7 +1,9 @@
 import type { Offset } from '@strandline/core';
+import type { StartRequest } from '@strandline/source-kit';
 import type { MysqlClient } from '@strandline/sql';
 import { readLogEnd } from '../catalog/binlog.js';
 import { readTableAge } from '../catalog/definitions.js';
+import { effectsOf } from '../catalog/statement-effects.js';
 import { compareFiles, type LogPosition } from '../position/position.js';
 import { DropTracker } from '../protocol/drop-tracker.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
@@ -10,32 +12,38 @@ import { checkBeforeDump } from './connect-log.js';
 
 /** Milliseconds. The server has a table's creation time in whole seconds. */
 const AGE_PRECISION = 1_000;
+/** Milliseconds. A drop at which a start has already stopped directly follows the offset. */
+const GLANCE = 500;
 
 /**
- * The stream stops where the outbox was dropped, but would first deliver the dropped table's unread events. So if the table is
- * younger than the offset, as it also is after most ALTERs, a start looks through the unread log first.
+ * The stream delivers the unread events of a dropped outbox, and then stops. A dry run reports that stop, and a start stops at once if
+ * the whole database was dropped. Both look through the unread log if the table is younger than the offset, as it also is after most ALTERs.
  */
 export async function refuseDroppedOutbox(
   live: Omit<LiveLogOptions, 'start'>,
   sql: MysqlClient,
   { savedAt }: Offset,
   from: LogPosition,
-  signal: AbortSignal,
+  { signal, dryRun = false, isConfirmed = false }: StartRequest,
 ): Promise<void> {
   const { table, facts } = live;
   const { stopsAtDrop: pipeline } = live.config;
-  if (table === null || pipeline === undefined) return;
-  if ((await readTableAge(sql, table)) > Date.now() - Date.parse(savedAt) + AGE_PRECISION) return;
+  if (table === null || pipeline === undefined || isConfirmed) return;
+  const isOlder = (await readTableAge(sql, table)) > Date.now() - Date.parse(savedAt) + AGE_PRECISION;
+  if (isOlder && !dryRun) return;
   const { start } = await checkBeforeDump(live, sql, from);
   const end = await readLogEnd(sql, facts);
   if (facts.gtids ? start.executed === end.executed : compareFiles(start.at, end.at) >= 0) return;
   const tracker = new DropTracker(table);
   const found = new AbortController();
   const statement = (text: string, database: string): void => {
-    if (tracker.apply(text, database)) found.abort(tracker.error(pipeline));
+    if (!tracker.apply(text, database)) return;
+    if (dryRun || effectsOf(text, database).some(({ kind }) => kind === 'dropDatabase'))
+      found.abort(tracker.error(pipeline));
   };
   const scan = { start: facts.gtids ? start : start.at, end: end.at, statement };
-  // The dump that follows meets any other failure too, and explains it.
-  await scanStatements(live, scan, AbortSignal.any([signal, found.signal])).catch(() => undefined);
+  const ends = [signal, found.signal, ...(isOlder ? [AbortSignal.timeout(GLANCE)] : [])];
+  // The checks that follow meet any other failure too, and explain it.
+  await scanStatements(live, scan, AbortSignal.any(ends)).catch(() => undefined);
   found.signal.throwIfAborted();
 }

@@ -110,7 +110,7 @@ async function resume(
   try {
     const point = await resumePoint(server, saved);
     const from = parseLogPosition(point.watermark);
-    if (from !== null) await refuseDroppedOutbox(live, server.sql, saved, from, open.signal);
+    if (from !== null) await refuseDroppedOutbox(live, server.sql, saved, from, open);
     const started = await resumeAt(live, identity, saved, point, {
       ...open,
       claim: (seed) => claimSaved(saved, point, seed, open),

@@ -1,4 +1,4 @@
-import type { Offset, Position } from '@strandline/core';
+import { advise, strandline, type Offset, type Position, type SourceStream } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   Happenings,
@@ -6,12 +6,17 @@ import {
   Lifecycle,
   loadProgress,
   LogRunner,
+  overlay,
+  PipelineError,
   repairOf,
+  type Recovery,
+  type Session,
   type PipelineConfig,
   type RepairPosition,
   type SavedProgress,
 } from '@strandline/delivery';
 import {
+  findOnlyInLog,
   hasFinished,
   holdReportOf,
   OwnerRecovery,
@@ -38,24 +43,95 @@ export async function deliverRepair(
   start: RepairPosition,
   { onProgress }: Pick<RepairOptions, 'onProgress'>,
 ): Promise<Delivery> {
-  const { pipeline, signal, log } = context;
-  const plan = new RepairPlan(context.lists, pipeline, start.plan);
+  const plan = new RepairPlan(context.lists, context.pipeline, start.plan);
   const rows = await plan.size(start);
   let settled = start.row;
-  let stalled = 0;
   let behind: SavedProgress['behind'] = null;
   const hasLeft = async (): Promise<boolean> => {
     const progress = await loadProgress(context.config);
     const { offset } = progress;
     ({ behind } = progress);
     const count = offset === null ? null : settledRows(offset, start.plan, rows);
-    if (count !== null && count > settled) {
-      stalled = 0;
-      onProgress?.(count, rows);
-    }
+    if (count !== null && count > settled) onProgress?.(count, rows);
     settled = count ?? settled;
     return count === null;
   };
+  const { state, failure } = await own(config, context, {
+    forRunner: (parts) => new OwnerRecovery(parts, true),
+    isDone: hasLeft,
+    progress: () => ({ settled, behind }),
+  });
+  // The offset also leaves a repair when a failover sends it back to an earlier checkpoint.
+  if ((await hasLeft()) && (await isRecorded(context, start.plan))) {
+    if (rows > settled) onProgress?.(rows, rows);
+    return { rows, settled: rows, state: 'completed' };
+  }
+  if (failure !== null) throw failure as unknown;
+  return { rows, settled, state };
+}
+
+/**
+ * Owns the pipeline until the events before a gap in the log have settled, as a start would. Throws if one that a repair could not
+ * deliver is still waiting.
+ */
+export async function deliverUpToGap(config: PipelineConfig, context: VerifyContext): Promise<void> {
+  const { recovery, outbox, signal, log } = context;
+  log.info({}, 'delivering the events that precede the gap from the log');
+  const end = await outbox.logEnd();
+  const read = { isOver: false };
+  const upToGap = (stream: SourceStream): SourceStream =>
+    overlay(stream, {
+      async *read(options) {
+        read.isOver = false;
+        try {
+          for await (const batch of stream.read(options)) {
+            yield batch;
+            read.isOver ||= batch.passed !== null && stream.compare(batch.passed, end) >= 0;
+          }
+        } catch (error) {
+          if (recovery.gapOf(error) === null) throw error;
+          read.isOver = true;
+          // The error would end the session after `drainTimeout`, and before any retry.
+          await new Promise<never>(() => undefined);
+        }
+      },
+    });
+  const { failure } = await own(config, context, {
+    forRunner: (parts) => {
+      const owner = new OwnerRecovery(parts);
+      const confirmed = { isConfirmed: true };
+      return overlay(owner, {
+        open: async (request, progress) => upToGap(await owner.open({ ...request, ...confirmed }, progress)),
+      });
+    },
+    isDone: ([session]) => Promise.resolve(read.isOver && session?.executor.progress.oldest === null),
+    progress: ([session]) => ({ settled: session?.executor.progress.watermark, behind: null }),
+  });
+  signal.throwIfAborted();
+  // The source refuses to open at the gap if another process has delivered the events meanwhile.
+  if (failure !== null && recovery.gapOf(failure) === null) throw failure as unknown;
+  const event = await findOnlyInLog(context);
+  if (event === null) return;
+  throw new PipelineError(
+    'PIPELINE_STATE',
+    `The event ${event.id} precedes the gap, and only the log still has it. It cannot be delivered while the pipeline is paused, or its key is held or halted. Nothing was given up.`,
+    advise`Run ${strandline('status')}, which says what the pipeline waits for, and then ${strandline('verify', '--repair')} again.`,
+    { position: event.position },
+  );
+}
+
+interface Task extends Pick<Recovery, 'forRunner'> {
+  readonly isDone: (sessions: readonly Session[]) => Promise<boolean>;
+  /** `settled` changes whenever the task advances. */
+  readonly progress: (sessions: readonly Session[]) => { settled: unknown; behind: SavedProgress['behind'] };
+}
+
+/** Runs the live handler until the task is done, the runner fails, or waiting is of no use. */
+async function own(
+  config: PipelineConfig,
+  { pipeline, signal, log }: VerifyContext,
+  { forRunner, isDone, progress }: Task,
+): Promise<{ readonly state: Delivery['state']; readonly failure: Lifecycle['failure'] }> {
   const changed = (): void => {
     reporter.changed();
   };
@@ -71,7 +147,7 @@ export async function deliverRepair(
     lifecycle,
     happenings: new Happenings(),
     onReplayHold: changed,
-    recovery: { forRunner: (parts) => new OwnerRecovery(parts, true) },
+    recovery: { forRunner },
   });
   // It runs the live handler, so a rebuild must see it and wait for it, as for any owner.
   const reporter: InstanceReporter = new InstanceReporter({
@@ -91,10 +167,13 @@ export async function deliverRepair(
   // The loop below finds the error in `lifecycle.failure`.
   for (const ending of [started, lifecycle.finished]) ending.catch(() => undefined);
   let state: RepairReport['state'] = 'interrupted';
+  let [stalled, before]: [number, unknown] = [0, null];
   try {
-    while (!signal.aborted && lifecycle.failure === null && !(await hasLeft())) {
+    while (!signal.aborted && lifecycle.failure === null && !(await isDone(runner.sessions()))) {
+      const { settled, behind } = progress(runner.sessions());
       const obstacle = obstacleOf(runner, behind);
-      stalled = obstacle === null ? 0 : stalled + 1;
+      stalled = obstacle === null || settled !== before ? 0 : stalled + 1;
+      before = settled;
       if (obstacle !== null && stalled >= BLOCKED_POLLS) {
         state = obstacle;
         break;
@@ -105,13 +184,7 @@ export async function deliverRepair(
     await lifecycle.stop({ wait: true });
     await reporter.end('left');
   }
-  // The offset also leaves a repair when a failover sends it back to an earlier checkpoint.
-  if ((await hasLeft()) && (await isRecorded(context, start.plan))) {
-    if (rows > settled) onProgress?.(rows, rows);
-    return { rows, settled: rows, state: 'completed' };
-  }
-  if (lifecycle.failure !== null) throw lifecycle.failure as unknown;
-  return { rows, settled, state };
+  return { state, failure: lifecycle.failure };
 }
 
 /** Null if the offset is not in this repair. */

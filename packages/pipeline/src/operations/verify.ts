@@ -26,6 +26,7 @@ import {
   CHANGED_IDS,
   Comparison,
   distinct,
+  hasEventsBeforeGap,
   HistoryNotes,
   OnGap,
   openContext,
@@ -45,7 +46,7 @@ import {
   type VerifyOptions,
   type VerifyReport,
 } from '@strandline/recovery';
-import { deliverRepair, type Delivery } from './deliver-repair.js';
+import { deliverRepair, deliverUpToGap, type Delivery } from './deliver-repair.js';
 import { activeReports, mustNotRun, type IsHarmless } from './offsets.js';
 import { findStartRefusal, isRefusedLogin } from './start-refusal.js';
 import { withAdvice, withPasteable, withRepairAdvice } from './verify-advice.js';
@@ -58,6 +59,9 @@ const DECLARE_MOVE = advise`run ${strandline('verify', '--repair', '--failover')
 const MOVE_RISK = 'The repair moves the pipeline here, and stops it there.';
 
 type Approval = Pick<Parameters<PlanRequest['approve']>[0], 'report' | 'orderProblem'>;
+
+/** Ends the planning of a repair, which begins again when the events before its gap are delivered. */
+class EventsBeforeGap extends Error {}
 
 /** `verify` and `repair`. Both end when the pipeline stops. */
 export class VerifyOperations {
@@ -184,6 +188,8 @@ export class VerifyOperations {
     const { doubt, isStoreShared } = (await environment?.look()) ?? {};
     const move = doubt?.kind === 'moved' ? [`${problemOf(doubt.error)} ${MOVE_RISK}`] : [];
     let isApproved = false;
+    // The log of another place is not this pipeline's to read until the move is recorded.
+    let hasReadLog = move.length > 0;
     let reviewed: string | undefined;
     const confirm = async (report: VerifyReport): Promise<void> => {
       const risks = [...move, ...report.risks];
@@ -211,14 +217,24 @@ export class VerifyOperations {
       await confirm(report);
       // The review may have taken long.
       await mustNotRun(this.#context, isHarmless);
+      if (!hasReadLog && report.gap?.kind === 'unusable' && (await hasEventsBeforeGap(context)))
+        throw new EventsBeforeGap();
     };
     // Planning writes to the SQL store, which is production's if this is a copy. A comparison that only reads therefore comes first.
     if (move.length > 0 && isStoreShared === true)
       await confirm(await this.#compare({ signal: context.signal }));
-    const { at, ...plan } = await withRepairLock(context, async (locked) => {
-      const error = await refuteLog(locked, 'repair');
-      const refuted = error && asGap(error, 'unusable');
-      return planRepair({ ...locked, refuted }, { ...options, approve });
+    const planWith = (onMissing: RepairOptions['onMissing']): Promise<PlannedRepair> =>
+      withRepairLock(context, async (locked) => {
+        const error = await refuteLog(locked, 'repair');
+        const refuted = error && asGap(error, 'unusable');
+        hasReadLog ||= refuted !== null;
+        return planRepair({ ...locked, refuted }, { ...options, onMissing, approve });
+      });
+    const { at, ...plan } = await planWith(options.onMissing).catch(async (error: unknown) => {
+      if (!(error instanceof EventsBeforeGap)) throw error;
+      await deliverUpToGap(this.#config, context);
+      hasReadLog = true;
+      return planWith(undefined);
     });
     // The move is recorded last, because a copy looks the same until the operator has confirmed it.
     if (move.length > 0) {

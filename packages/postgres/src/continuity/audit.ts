@@ -7,14 +7,16 @@ import { awaitedTransaction } from '../catalog/awaited-transaction.js';
 import type { TableFacts } from '../catalog/table.js';
 import { flushedEnd } from '../catalog/wal.js';
 import { isTransient } from '../connection/connect-errors.js';
-import { withoutTimeout } from '../connection/connection.js';
-import { formatLsn, type Lsn } from '../position/lsn.js';
+import { withoutTimeout, withSession } from '../connection/connection.js';
+import { formatLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { withSlotCopies } from './slot-copies.js';
 import type { TableSwap } from '../catalog/table-swap.js';
 import type { SessionRequest } from './session-request.js';
 
 /** Bytes of log per statement. The server buffers the decoded output of a statement in a temporary file. */
 const STEP = 256n * 1024n * 1024n;
+/** Bytes. No two commits are closer to each other. */
+const SHORTEST_RECORD = 24n;
 /** Milliseconds between checks for open transactions. */
 const POLL_INTERVAL = 100;
 
@@ -26,30 +28,53 @@ interface AuditRequest {
   readonly former: { readonly name: string; readonly oid: number } | null;
   /** Set if the table has replaced `former`, and was published first. */
   readonly swap?: TableSwap | null;
+  /** The rows of `tables` count as missing even if they are published, so that the gap begins with the first of them. */
+  readonly isFormerOnly?: boolean;
   /** A slot that reaches back to `from`. */
   readonly slot: string;
   readonly from: Lsn;
   readonly signal: AbortSignal;
 }
 
-type AuditResult =
+type AuditResult = (
   | { readonly outcome: 'complete' }
   /** The first transaction with missing rows. */
   | { readonly outcome: 'gap'; readonly xid: string; readonly rows: number; readonly names: string }
-  | { readonly outcome: 'unknown'; readonly reason: string };
+  | { readonly outcome: 'unknown'; readonly reason: string; readonly lacksPublication?: boolean }
+) & {
+  /** The end of the last transaction with events that precedes any missing row. Null if none is known. */
+  readonly completeTo: Lsn | null;
+};
 
 /**
  * Finds outbox rows that the stream lacks, from `from` to the end of the log. The catalog cannot distinguish a harmless
  * change from one that was undone, but the log can, because the test_decoding plugin ignores publications. The rows are
  * counted on the server and are not transferred.
  */
-export async function auditLog(
+export async function auditLog(request: SessionRequest, audit: AuditRequest): Promise<AuditResult> {
+  const result = await auditRange(request, audit, null);
+  if (result.outcome !== 'unknown' || result.lacksPublication !== true) return result;
+  // Before version 18, decoding fails at the first change after a publication was dropped, and does not say where. Bisection finds that.
+  let [readable, failing] = [audit.from, await withSession(request.connector, flushedEnd)];
+  while (failing - readable > SHORTEST_RECORD) {
+    const middle = (readable + failing) / 2n;
+    const { outcome } = await auditRange(request, { ...audit, from: readable }, middle);
+    if (outcome === 'complete') readable = middle;
+    else failing = middle;
+  }
+  return { ...result, completeTo: (await auditRange(request, audit, readable)).completeTo };
+}
+
+/** @param to null for the end of the log */
+async function auditRange(
   { connector, publication }: SessionRequest,
   audit: AuditRequest,
+  to: Lsn | null,
 ): Promise<AuditResult> {
+  let completeTo: Lsn | null = null;
   try {
     return await withSlotCopies(connector, audit.signal, async (sql, copy): Promise<AuditResult> => {
-      const end = await flushedEnd(sql);
+      const end = to ?? (await flushedEnd(sql));
       const all = await copy(audit.slot, 'test_decoding');
       // A copy of the copy starts at the same LSN, even if the original has moved meanwhile.
       const streamed = await copy(all, audit.seek === 'unpublished' ? 'pgoutput' : 'test_decoding');
@@ -57,18 +82,20 @@ export async function auditLog(
       for (let upTo = audit.from; upTo < end;) {
         upTo = end - upTo > STEP ? upTo + STEP : end;
         const statement = gapStatement(audit, { all, streamed, publication, upTo });
-        const [gap] = (
-          await sql.query<{ xid: string; rows: number; names: string }>(withoutTimeout(statement))
-        ).rows;
-        if (gap !== undefined) return { outcome: 'gap', ...gap };
+        const { rows } = await sql.query<StepResult>(withoutTimeout(statement));
+        const [{ last, xid, ...gap }] = rows as [StepResult];
+        completeTo = parseLsn(last ?? '') ?? completeTo;
+        if (xid !== null) return { outcome: 'gap', xid, ...gap, completeTo };
       }
-      return { outcome: 'complete' };
+      return { outcome: 'complete', completeTo };
     });
   } catch (error) {
     // 53400 (no free slot, or temp_file_limit) and 53100 (disk full) would repeat on every reconnect.
     const isPermanent = !isTransient(error) || ['53400', '53100'].includes(codeOf(error));
     if (audit.signal.aborted || !isPermanent) throw error;
-    return { outcome: 'unknown', reason: (error as Error).message };
+    const reason = (error as Error).message;
+    const lacksPublication = codeOf(error) === '42704' && reason.includes(publication);
+    return { outcome: 'unknown', reason, lacksPublication, completeTo };
   }
 }
 
@@ -130,6 +157,14 @@ interface AuditStep {
   readonly upTo: Lsn;
 }
 
+/** The first transaction with missing rows, if there is one, and the end of the last one with events before it. */
+interface StepResult {
+  readonly xid: string | null;
+  readonly rows: number;
+  readonly names: string;
+  readonly last: string | null;
+}
+
 function gapStatement(audit: AuditRequest, step: AuditStep): string {
   const { seek, tables } = audit;
   const oids = `any ('{${tables.map(({ oid }) => oid).join()}}'::oid[])`;
@@ -143,16 +178,19 @@ function gapStatement(audit: AuditRequest, step: AuditStep): string {
         from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.relkind in ('r', 'p')),
       outbox as (select * from tables where oid = ${oids}),
       logged as materialized (${loggedInserts(audit, step.all, step.upTo, seek === 'unlogged')}),
-      streamed as materialized (${seek === 'unlogged' ? loggedInserts(audit, step.streamed, step.upTo, false) : publishedInserts(step)})
-    select l.xid, (l.count - coalesce(s.count, 0))::float8 as rows, l.names
-    from logged l full join streamed s using (xid)
-    where coalesce(l.count, 0) > coalesce(s.count, 0) ${seek === 'unlogged' ? keptColumns : ''}
-    order by l.lsn limit 1`;
+      streamed as materialized (${seek === 'unlogged' ? loggedInserts(audit, step.streamed, step.upTo, false) : publishedInserts(audit, step)}),
+      compared as materialized (
+        select l.xid, l.lsn, (l.count - coalesce(s.count, 0))::float8 as rows, l.names
+        from logged l full join streamed s using (xid)),
+      gap as (select * from compared l where rows > 0 ${seek === 'unlogged' ? keptColumns : ''} order by lsn limit 1)
+    select xid, rows, names, (select max(c.lsn)::text from compared c where gap.lsn is null or c.lsn < gap.lsn) as last
+    from (select) one left join gap on true`;
 }
 
 /**
- * Outbox inserts per transaction. test_decoding names a table as it was called at the time, and a partition by its own
- * name. A name that no longer exists counts if it could have been a partition, or the outbox in another schema.
+ * Outbox inserts per transaction that has any, or a message, with the end of its commit. test_decoding names a table as it was
+ * called at the time, and a partition by its own name. A name that no longer exists counts if it could have been a partition, or
+ * the outbox in another schema.
  */
 function loggedInserts(audit: AuditRequest, slot: string, upTo: Lsn, rewrites: boolean): string {
   const { tables, former } = audit;
@@ -163,17 +201,19 @@ function loggedInserts(audit: AuditRequest, slot: string, upTo: Lsn, rewrites: b
       : `name not in (select name from tables)
           and (${String(tables.some(({ partitioned }) => partitioned))} or split_part(name, '.', 2) in (select relname from outbox))`;
   return `
-    select xid::text, count(*), max(lsn) as lsn, string_agg(distinct name, ', ') as names
+    select xid::text, count(*) filter (where counts), max(lsn) as lsn,
+      string_agg(distinct name, ', ') filter (where counts) as names
     from (
-      select xid, lsn, case when starts_with(data, 'table ') and strpos(data, ': INSERT:') = strpos(data, ': ')
+      select xid, lsn, starts_with(data, 'message: transactional: 1') as is_message,
+        case when starts_with(data, 'table ') and strpos(data, ': INSERT:') = strpos(data, ': ')
         then replace(substr(split_part(data, ': ', 1), 7), '"', '') end as name
       from pg_logical_slot_get_changes(${postgresLiteral(slot)}, '${formatLsn(upTo)}', null,
-        'skip-empty-xacts', 'on', 'include-rewrites', '${String(rewrites)}') offset 0) changes
-    where name in (select name from outbox)
+        'skip-empty-xacts', 'on', 'include-rewrites', '${String(rewrites)}') offset 0) changes,
+    lateral (select name in (select name from outbox)
       or name = ${former === null ? 'null' : postgresLiteral(former.name.replaceAll('"', ''))}
       or ((name in (select name from tables join family using (oid) where relispartition) or ${vanished})
-        and not ${outsideOutbox(audit)})
-    group by 1`;
+        and not ${outsideOutbox(audit)}) as counts) judged
+    group by 1 having bool_or(counts or is_message)`;
 }
 
 /** An SQL condition: the insert went into a table that was not the outbox yet, or no longer. */
@@ -189,7 +229,10 @@ function outsideOutbox({ tables, swap = null }: AuditRequest): string {
 }
 
 /** Insert messages per transaction for the outbox, which is recognized as the decoder does it: by oid or by name. */
-function publishedInserts({ streamed, publication, upTo }: AuditStep): string {
+function publishedInserts(
+  { isFormerOnly = false }: AuditRequest,
+  { streamed, publication, upTo }: AuditStep,
+): string {
   return `
     with messages as (
       select xid, chr(get_byte(data, 0)) as type, substr(data, 2, 4) as relation,
@@ -199,7 +242,7 @@ function publishedInserts({ streamed, publication, upTo }: AuditStep): string {
     select xid::text, count(*) from messages
     where type = 'I' and relation in (
       select relation from messages, outbox
-      where type = 'R' and (relation = oidsend(oid)
+      where type = 'R' and not (${String(isFormerOnly)} and relation = oidsend(oid)) and (relation = oidsend(oid)
         or position(namesend(nspname) || decode('00', 'hex') || namesend(relname) || decode('00', 'hex') in description) = 1))
     group by 1`;
 }

@@ -8,7 +8,7 @@ import { flushedEnd } from '../catalog/wal.js';
 import { READ_LATER, recover } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
 import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
-import { parsePosition } from '../position/position.js';
+import { logPosition, parsePosition } from '../position/position.js';
 import { auditLog, waitForWriters } from './audit.js';
 import type { SlotAccess, ContinuityPoint } from './checkpoint.js';
 import { traceLineage } from './lineage.js';
@@ -21,7 +21,32 @@ import type { SessionRequest } from './session-request.js';
 const AUDIT_NEEDS =
   'The check needs two free replication slots and the test_decoding plugin, and runs again at the next start.';
 
-/** Proof that the stream has no gap after a checkpoint. Nothing can be streamed without one. */
+/** The fields of an identity from which a check learns that the catalog has changed. */
+const FINGERPRINT = [
+  'publication',
+  'membership',
+  'table',
+  'tableOid',
+  'storage',
+  'outboxesVersion',
+  'exceptionsSince',
+];
+
+/** A gap that follows unread events. The stream hands those over, and then fails. */
+export interface GapAhead {
+  /** The end of the last transaction that may be handed over. */
+  readonly at: Lsn;
+  readonly error: Error;
+  /** The outbox was dropped together with its schema. */
+  readonly isReset: boolean;
+  /** Replaces the present fingerprint in the offsets up to the gap, so that the next check finds the gap again. */
+  readonly fingerprint: SourceIdentity;
+}
+
+/** Reports a gap. Throws its error, unless events before `completeTo` are still to be read. */
+type OnGap = (code: PostgresErrorCode, problem: string, completeTo?: Lsn | null, isReset?: boolean) => void;
+
+/** Proof that the stream has no gap after a checkpoint, or none before `gap`. Nothing can be streamed without one. */
 export interface Continuity {
   readonly session: CheckedSession;
   /** The LSN at which to resume: the checkpoint, or earlier if a failover discarded log that held no events. */
@@ -29,12 +54,13 @@ export interface Continuity {
   readonly mark: ReadMark;
   /** The exceptions that the proof covers. Null if the publication can have none. */
   readonly exceptions: ExceptionCount | null;
+  readonly gap: GapAhead | null;
 }
 
 /**
  * The continuity check. The owner and readers call it when they start, take over or reconnect, and whenever the catalog
  * changes while they run. It throws unless the log before the checkpoint is the one that was read, and every outbox
- * insert after the checkpoint is in the stream.
+ * insert after the checkpoint is in the stream. If events precede the first insert that is not, it returns that gap instead.
  */
 export async function checkContinuity(
   session: CheckedSession,
@@ -47,9 +73,15 @@ export async function checkContinuity(
   // decoded before. So an audit holds only for a stream that begins where it began, and is repeated for one that begins within it.
   let auditedTo = minLsn(parseLsn(from.identity['auditedTo'] ?? '') ?? 0n, session.server.walEnd);
   const altered = { ...from.identity, publicationVersion: '' };
+  const gaps: GapAhead[] = [];
   const check = async (identity: SourceIdentity, lsn: Lsn): Promise<void> => {
+    const onGap: OnGap = (code, problem, at = null, isReset = false) => {
+      if (at === null) throw gapError(code, problem, access, from.position);
+      const error = gapError(code, problem, access, logPosition(at, 0));
+      gaps.push({ at, error, isReset, fingerprint: fingerprintOf(identity) });
+    };
     for (const audit of [checkCoverage, checkOutboxes])
-      if (await audit(session, request, { ...from, identity, lsn }, access))
+      if (await audit(session, request, { ...from, identity, lsn }, access, onGap))
         auditedTo = await flushedEnd(session.sql);
   };
   await check(history.lsn < auditedTo ? altered : from.identity, history.lsn);
@@ -69,7 +101,14 @@ export async function checkContinuity(
     ...(tableSince !== undefined && { tableSince }),
     ...(auditedTo > 0n && { auditedTo: formatLsn(auditedTo) }),
   };
-  return { ...history, exceptions, session: { ...session, identity } };
+  const [gap = null] = gaps.sort((a, b) => Number(a.at - b.at));
+  return { ...history, exceptions, gap, session: { ...session, identity } };
+}
+
+/** An empty version counts as a change, so it stands in for one that was never recorded. */
+function fingerprintOf(identity: SourceIdentity): SourceIdentity {
+  const fields = Object.entries(identity).filter(([name]) => FINGERPRINT.includes(name));
+  return { ...Object.fromEntries(fields), publicationVersion: identity['publicationVersion'] ?? '' };
 }
 
 /**
@@ -118,6 +157,7 @@ async function checkCoverage(
   request: SessionRequest,
   from: ContinuityPoint,
   access: SlotAccess,
+  onGap: OnGap,
 ): Promise<boolean> {
   const { slot, signal } = access;
   const { sql, table, identity: now } = session;
@@ -125,14 +165,21 @@ async function checkCoverage(
   const { log, publication, config } = request;
   // Logical messages do not depend on the publication.
   if (table === null) return false;
-  const gap = (code: PostgresErrorCode, problem: string): Error => gapError(code, problem, access, position);
   if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
-    throw gap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
-  // The log may well be complete, but its events and the dead letters are those of data that no longer exists.
-  if (wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema')
-    throw gap('PG_PUBLICATION_CHANGED', `The table ${table.name} was replaced together with its schema.`);
+    onGap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
   const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
   const audit = { tables: [table], former, slot, from: from.lsn, signal };
+  // The log may well be complete, but the dead letters are those of data that no longer exists, and would hold back the new rows.
+  if (wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema') {
+    const { completeTo } = await auditLog(request, { ...audit, isFormerOnly: true, seek: 'unpublished' });
+    onGap(
+      'PG_PUBLICATION_CHANGED',
+      `The table ${table.name} was replaced together with its schema.`,
+      completeTo,
+      true,
+    );
+    return true;
+  }
 
   const changed = !isPublishedAlike(before, now);
   const unrecorded = before['publicationVersion'] === undefined && !config.filtered;
@@ -148,15 +195,17 @@ async function checkCoverage(
     const result = await auditLog(request, { ...audit, swap, seek: 'unpublished' });
     const change = `The publication ${publication} or the table ${table.name} was altered or replaced`;
     if (result.outcome === 'gap') {
-      throw gap(
+      onGap(
         'PG_PUBLICATION_CHANGED',
         `${change}, and rows are not in the stream, beginning with ${String(result.rows)} of transaction ${result.xid}.`,
+        result.completeTo,
       );
     }
     if (result.outcome === 'unknown' && changed) {
-      throw gap(
+      onGap(
         'PG_PUBLICATION_CHANGED',
         `${change}, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`,
+        result.completeTo,
       );
     }
   }
@@ -165,8 +214,9 @@ async function checkCoverage(
   const couldBeUnlogged = changed || table.partitioned || now.membership === '';
   if (couldBeUnlogged && (before['storage'] ?? now.storage) !== now.storage) {
     const result = await auditLog(request, { ...audit, seek: 'unlogged' });
+    // The rows were inserted at some time before SET LOGGED, so any unread event may be newer.
     if (result.outcome === 'gap') {
-      throw gap(
+      onGap(
         'PG_TABLE_UNLOGGED',
         `The table ${table.name} or a partition of it was unlogged until transaction ${result.xid}: up to ${String(result.rows)} rows are not in the stream.`,
       );
@@ -195,8 +245,9 @@ async function checkCoverage(
 async function checkOutboxes(
   { sql, outboxes, identity: now }: CheckedSession,
   request: SessionRequest,
-  { identity: before, position, lsn }: ContinuityPoint,
+  { identity: before, lsn }: ContinuityPoint,
   access: SlotAccess,
+  onGap: OnGap,
 ): Promise<boolean> {
   if (outboxes === null) return false;
   const altered = (['publication', 'publicationVersion'] as const).some(
@@ -219,7 +270,8 @@ async function checkOutboxes(
     result.outcome === 'gap'
       ? `Rows were inserted into ${result.names} while the publication ${request.publication} did not cover them, beginning with ${String(result.rows)} in transaction ${result.xid}.`
       : `The publication ${request.publication} has changed, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`;
-  throw gapError('PG_PUBLICATION_CHANGED', problem, access, position);
+  onGap('PG_PUBLICATION_CHANGED', problem, result.completeTo);
+  return true;
 }
 
 function wasReplaced({ identity: before }: ContinuityPoint, { identity: now }: CheckedSession): boolean {

@@ -19,6 +19,8 @@ export interface TransactionContext {
   readonly xid: number;
   /** Microseconds since 2000-01-01 UTC. */
   readonly commitMicros: bigint;
+  /** The start of the commit record. Absent for rows that are read from the table. */
+  readonly commitLsn?: Lsn;
   /** The commit time as text, cached on first use. */
   commitTime?: string | undefined;
   /** The start of the commit record as text, cached on first use. */

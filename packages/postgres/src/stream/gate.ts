@@ -13,10 +13,10 @@ import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
 import { findWritten } from '../catalog/outboxes.js';
 import { afterCatalogChange } from '../continuity/catalog-change.js';
 import type { SlotAccess, ContinuityPoint } from '../continuity/checkpoint.js';
-import { checkContinuity, type Continuity } from '../continuity/continuity.js';
+import { checkContinuity, type Continuity, type GapAhead } from '../continuity/continuity.js';
 import { markFields, type ReadMark } from '../continuity/read-mark.js';
 import type { CheckedSession } from '../continuity/session.js';
-import { maxLsn, type Lsn } from '../position/lsn.js';
+import { maxLsn, minLsn, type Lsn } from '../position/lsn.js';
 import { comparePositions, logPoint, readBound } from '../position/position.js';
 import { TransactionSnapshot } from '../position/transaction-snapshot.js';
 import type { DecoderSink } from '../protocol/decoder.js';
@@ -52,6 +52,7 @@ export class Gate implements DecoderSink {
   readonly #outboxes = new OutboxesWatch();
   #session: CheckedSession;
   #exceptions: ExceptionCount | null;
+  #gap: GapAhead | null;
   /** The latest snapshot, and the latest in which the catalog was checked. */
   #visible: TransactionSnapshot | null = null;
   #checked: TransactionSnapshot | null = null;
@@ -69,10 +70,11 @@ export class Gate implements DecoderSink {
   /** Transactions that wait for a check of the catalog. Later ones wait too. */
   readonly #unchecked = new Set<TransactionContext>();
 
-  constructor({ session, mark, exceptions }: Continuity, options: GateOptions) {
+  constructor({ session, mark, exceptions, gap }: Continuity, options: GateOptions) {
     this.#options = options;
     this.#session = session;
     this.#exceptions = exceptions;
+    this.#gap = gap;
     this.#mark = mark;
     this.#position = options.position;
     this.#lastEvent = mark.lastEvent;
@@ -94,7 +96,14 @@ export class Gate implements DecoderSink {
     const lastEvent =
       comparePositions(this.#lastEvent, mark.lastEvent) > 0 ? this.#lastEvent : mark.lastEvent;
     const fields = markFields({ ...mark, to, lastEvent, at: this.#readAt });
-    return { identity: { ...this.#session.identity, ...fields }, position, lsn: logPoint(position).lsn };
+    const identity = { ...this.#session.identity, ...this.#gap?.fingerprint, ...fields };
+    return { identity, position, lsn: logPoint(position).lsn };
+  }
+
+  /** Throws once everything before a gap has been handed over. */
+  stopAtGap(): void {
+    const next = this.#options.pending.first?.commitLsn ?? logPoint(this.#position).lsn;
+    if (this.#gap !== null && next >= this.#gap.at) throw this.#gap.error;
   }
 
   /**
@@ -162,6 +171,7 @@ export class Gate implements DecoderSink {
   }
 
   readonly #isReleased = (context: TransactionContext): boolean => {
+    if (this.#gap !== null && (context.commitLsn ?? 0n) >= this.#gap.at) return false;
     if (this.#unchecked.size > 0 && this.#unchecked.has(context)) return false;
     if (context.xid === NO_TRANSACTION) return true;
     if (this.#options.request.config.visibility === 'logged' && context.hasLargeObjects !== true) return true;
@@ -225,16 +235,17 @@ export class Gate implements DecoderSink {
     // A transaction that replaces the table locks writers out until it is visible, so only idle progress can pass it.
     if (idle === null || changing === 'table' || transaction !== this.#transaction) return;
     if (this.#idle === idle) this.#idle = null;
-    sink.passed(idle, null);
+    sink.passed(minLsn(idle, this.#gap?.at ?? idle), null);
   }
 
   async #checkChange(): Promise<void> {
     const { request, access } = this.#options;
     const { checkpoint } = this;
     const changed = await afterCatalogChange(this.#session, request, checkpoint.position, access.signal);
-    const { session, exceptions } = await checkContinuity(changed, request, checkpoint, access);
+    const { session, exceptions, gap } = await checkContinuity(changed, request, checkpoint, access);
     this.#session = session;
     this.#exceptions = exceptions;
+    this.#gap = gap;
     // The table may have moved to another schema on the search path. A prepared statement cannot change its text.
     const text = coverageStatement(request.publication, session.table, session.server.version);
     if (text !== this.#statement.text)

@@ -206,6 +206,7 @@ export class LiveLog {
   /** Resolves when there may be more to hand over. */
   async advance(): Promise<void> {
     const { pending, request } = this.#options;
+    this.#gate.stopAtGap();
     if (this.#failure !== null && pending.empty) throw this.#failure.error;
     const before = this.session;
     await this.#gate.advance();

@@ -17,13 +17,13 @@ import type { SessionRequest } from '../continuity/session-request.js';
 const RESTORED = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}, which brings back the grants and the publication. Then run ${strandline('verify', '--repair')}, which delivers the missing rows.`;
 
 /**
- * Finds the cause behind the error of a start. A schema that was dropped and created again, for example, first shows as a missing
+ * Finds the cause behind the error of a start or a stream. A schema that was dropped and created again, for example, first shows as a missing
  * privilege or an empty publication, whose own remedies would lead the user from one error to the next.
  */
 export async function explainRefusal(
   error: unknown,
   { connector }: SessionRequest,
-  open: OpenRequest,
+  open: Pick<OpenRequest, 'pipeline' | 'load' | 'signal'>,
 ): Promise<unknown> {
   if (!(error instanceof PostgresSourceError) || error.transient || open.signal.aborted) return error;
   const { code, message, remedy, position, cause } = error;

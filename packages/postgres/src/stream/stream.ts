@@ -30,6 +30,7 @@ import { openSession, type CheckedSession } from '../continuity/session.js';
 import { slotMissing } from '../catalog/slot.js';
 import { findForeignHolder, isSlotInUse } from '../catalog/slot-owner.js';
 import type { SnapshotPhase } from '../snapshot/snapshot-phase.js';
+import { explainRefusal } from './refused-start.js';
 import { reserveLsn } from './reserve.js';
 import { explainStreamFailure, RECONNECTING } from './stream-errors.js';
 import { checkContinuity } from '../continuity/continuity.js';
@@ -84,7 +85,9 @@ export class PostgresStream implements SourceStream {
       explain: async (error) => {
         await this.#live.close();
         if (error instanceof OwnershipLostError) this.#loss.abort(error);
-        return explainStreamFailure(error, options.request);
+        const { request } = options;
+        const open = { ...options, signal: this.#closing.signal };
+        return explainRefusal(await explainStreamFailure(error, request), request, open);
       },
     });
     options.live.onBroken((error) => {

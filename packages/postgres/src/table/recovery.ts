@@ -8,6 +8,7 @@ import { hasSlot, readSlot } from '../catalog/slot.js';
 import { isSlotInUse } from '../catalog/slot-owner.js';
 import { inspectServer } from '../catalog/server.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
+import { withSession } from '../connection/connection.js';
 import { openSession } from '../continuity/session.js';
 import { logPosition } from '../position/position.js';
 import type { SessionRequest } from '../continuity/session-request.js';
@@ -34,6 +35,7 @@ export function gapOf(error: unknown): GapKind | null {
  * it finds it missing. If it is faster, its slot serves as well.
  */
 export async function restartLog(request: SessionRequest, signal: AbortSignal): Promise<OffsetSeed> {
+  await keepReadableSlot(request);
   await dropSlot(request, signal);
   for (;;) {
     const { sql, server, identity, slot } = await openSession(request, null);
@@ -50,6 +52,16 @@ export async function restartLog(request: SessionRequest, signal: AbortSignal): 
     } finally {
       await request.connector.release(sql);
     }
+  }
+}
+
+/** Throws while the slot's publication is missing or its table is unfit. Once that is corrected, the slot's events can be read again. */
+async function keepReadableSlot(request: SessionRequest): Promise<void> {
+  if (!(await withSession(request.connector, (sql) => hasSlot(sql, request.slot)))) return;
+  try {
+    await request.connector.release((await openSession(request, null)).sql);
+  } catch (error) {
+    if (!(error instanceof PostgresSourceError) || /^PG_(PUBLICATION|TABLE)_/.test(error.code)) throw error;
   }
 }
 

@@ -124,7 +124,7 @@ export function risksOf(
     gap?.kind === 'unusable' &&
       (isKept
         ? `It moves the pipeline to this database for good (${gap.code}), and continues from the slot that is there.`
-        : `It gives up the unread log (${gap.code}). Unread events whose rows were deleted will be lost.`),
+        : `It gives up the unread log (${gap.code}) from the gap on. Events there whose rows were deleted will be lost.`),
     savedFrom !== null &&
       `It takes the offset from another server (${savedFrom}). If that one is the primary now, do not repair here, but correct the URL.`,
     hasGoneBack &&

@@ -21,6 +21,11 @@ const ATTEMPTS = 3;
 /** A request to open a source. With `dryRun`, the source makes a start's checks and ends before its first change. */
 export interface StartRequest extends OpenRequest {
   readonly dryRun?: boolean;
+  /**
+   * An operator has confirmed a repair. Without that, a start asks before it delivers the events of a schema or database that was
+   * dropped, because a developer's reset looks the same.
+   */
+  readonly isConfirmed?: boolean;
 }
 
 /** The result of a dry run. */

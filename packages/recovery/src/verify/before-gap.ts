@@ -1,0 +1,50 @@
+import { isUndeliverable, type OutboxEvent } from '@strandline/core';
+import { AlreadySettled, inLog } from '@strandline/delivery';
+import { checksumOf } from '../history/entries.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
+import { eventsUntil } from '../repair/unread-ids.js';
+import { loadOffset, type VerifyContext } from './context.js';
+
+/*
+ * A gap can lie ahead of the offset. Suppose that the events 1 and 2 wait in the log when a migration recreates the outbox, and row 3
+ * is inserted before the new table is published. A repair begins a new log and finds only row 3 in the table, so 1 and 2 must be
+ * delivered before it.
+ */
+
+/** Whether the log has unsettled events between the offset and its gap. */
+export async function hasEventsBeforeGap(context: VerifyContext): Promise<boolean> {
+  for await (const events of unsettledEvents(context)) if (events.length > 0) return true;
+  return false;
+}
+
+/** One of those events whose row is gone or has changed, so that a repair could not deliver it. */
+export async function findOnlyInLog(context: VerifyContext): Promise<OutboxEvent | null> {
+  for await (const events of unsettledEvents(context)) {
+    const ids = events.map(({ id }) => id);
+    for await (const [rows, from] of rowsWithIds(context.outbox, ids)) {
+      const lacking = events.slice(from, from + rows.length).find((event, at) => !isRowOf(event, rows[at]));
+      if (lacking !== undefined) return lacking;
+    }
+  }
+  return null;
+}
+
+function isRowOf(event: OutboxEvent, row: OutboxEvent | null = null): boolean {
+  if (row === null || isUndeliverable(row) || isUndeliverable(event)) return row !== null;
+  const isUnordered = event.key === `unordered:${event.position}`;
+  return (isUnordered || row.key === event.key) && checksumOf(row) === checksumOf(event);
+}
+
+async function* unsettledEvents(context: VerifyContext): AsyncGenerator<readonly OutboxEvent[]> {
+  const { source, outbox, recovery, pipeline, signal, log } = context;
+  const offset = inLog(await loadOffset(context));
+  const from = { after: offset.watermark, identity: offset.identity };
+  try {
+    await using reader = await source.reader({ pipeline, signal, log, from });
+    const settled = new AlreadySettled(offset, (a, b) => reader.compare(a, b));
+    for await (const events of eventsUntil(reader, await outbox.logEnd(), signal))
+      yield events.filter(({ position }) => !settled.covers(position));
+  } catch (error) {
+    if (recovery.gapOf(error) === null) throw error;
+  }
+}
