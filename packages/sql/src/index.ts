@@ -21,7 +21,7 @@ export {
 export type { QualifiedName } from './quote.js';
 export { MYSQL_INSTANCE, MYSQL_START_TIME } from './mysql-start.js';
 export { DATABASE_PLACE, OWN_SCHEMA, ownDatabaseOf } from './own-database.js';
-export { POSTGRES_INSTANCE, POSTGRES_RECOVERY, POSTGRES_RECOVERY_IF_KNOWN } from './postgres-recovery.js';
+export { POSTGRES_INSTANCE, POSTGRES_RECOVERY_IF_KNOWN } from './postgres-recovery.js';
 export { applyMigrations } from './migrations/apply.js';
 export { planMigrations } from './migrations/plan.js';
 export type {

@@ -5,7 +5,7 @@
  * its start time, so only the two together name a server that has all of its commits. The position needs no privilege, no
  * command resets it, and each recovery ends further on than the last.
  */
-export const POSTGRES_RECOVERY = "coalesce(pg_catalog.pg_last_wal_replay_lsn(), '0/0')";
+const POSTGRES_RECOVERY = "coalesce(pg_catalog.pg_last_wal_replay_lsn(), '0/0')";
 
 /** The same on any server. It is null on a standby, whose position keeps moving, and on Aurora, which refuses the function. */
 export const POSTGRES_RECOVERY_IF_KNOWN = `case when not pg_catalog.pg_is_in_recovery()

@@ -146,6 +146,7 @@ describe('destroy', () => {
     expect((await db.pool.query('select distinct inbox from strandline_inbox order by 1')).rows).toEqual([
       { inbox: b },
       { inbox: `${b}:environment` },
+      { inbox: `${b}:id` },
     ]);
     await db.pool.query('drop table outbox');
     expect(await destroyed(() => define(b))).toContain('removed publication both');

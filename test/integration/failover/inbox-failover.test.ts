@@ -29,8 +29,8 @@ test.each(databaseKinds)(
     await using server = await startServer[kind]({ exclusive: true });
     await using database = await InboxDatabase.create(kind, server.url);
     const effect = increment(kind === 'postgres');
-    const warnings: string[] = [];
-    const log = { ...silent, warn: (_: object, message: string) => void warnings.push(message) };
+    const lines: string[] = [];
+    const log = { ...silent, info: (_: object, message: string) => void lines.push(message) };
     const old = context({ sessionId: 'old', log });
     await database.handler(effect)(outboxEvent('0'), context());
     const url = await database.poorUser();
@@ -44,7 +44,7 @@ test.each(databaseKinds)(
     // Over several connections, which must all name the same server.
     await Promise.all(['1', '2', '3', '4'].map((id) => handle(outboxEvent(id), old)));
 
-    // After many new records, an inbox on Postgres checks the server in another way.
+    // After many new records, an inbox on Postgres inserts them in another way.
     const busy = database.batchHandler(() => undefined, { table: 'busy' });
     const busySession = context({ sessionId: 'busy' });
     const many = Array.from({ length: 200 }, (_, id) => outboxEvent(String(id)));
@@ -58,7 +58,7 @@ test.each(databaseKinds)(
     await expect(sibling(outboxEvent('5'), old)).rejects.toMatchObject(CHANGED);
     await expect(handle(outboxEvent('5'), old)).rejects.toMatchObject(CHANGED);
     expect([await database.counter('k'), await database.records()]).toEqual([5, 5]);
-    expect(warnings).toEqual([expect.stringContaining('is on the server of deadLetters')]);
+    expect(lines).toEqual([expect.stringContaining('has failed over or restarted')]);
     await handle(outboxEvent('5'), context({ sessionId: 'new' }));
     await expect(handle(outboxEvent('6'), old)).rejects.toMatchObject(CHANGED);
     await unchecked(outboxEvent('6'), old);
@@ -107,46 +107,35 @@ test('a dead letter is not marked as handled on another server, which may lack i
   expect(await store.handled(second, letters)).toBe('stored');
 });
 
-test('an inbox on Postgres notices another server behind a pooler that keeps its connection open', async () => {
+test('an inbox on Postgres names the new server behind a pooler that keeps its connection open, in the next session', async () => {
   await using server = await startPostgres({ exclusive: true });
   await using database = await InboxDatabase.create('postgres', server.url);
   await using bouncer = await startPgBouncer({ upstream: server });
   const pooled = new URL(database.url);
   pooled.port = new URL(bouncer.url).port;
-  const connections = new Set<object>();
-  const { pool } = database.open(1, pooled.href);
+  const { pool } = database.open(2, pooled.href);
   // A restart can take longer than the pool keeps an idle connection.
   (pool as Pool).options.idleTimeoutMillis = 0;
-  (pool as Pool).on('acquire', (client: object) => connections.add(client));
   const handle = database.handlerOn(pool, () => undefined);
-  const direct = database.handler(() => undefined, { name: 'direct' });
-  const old = context({ sessionId: 'old' });
-  // Enough new records for the inbox to stop asking for the server in each transaction.
-  for (let id = 0; id < 110; id += 1)
-    await Promise.all([handle, direct].map((each) => each(outboxEvent(String(id)), old)));
+  await handle(outboxEvent('1'), context({ sessionId: 'old' }));
 
   await server.restart();
 
-  for (const each of [handle, direct])
-    await expect(each(outboxEvent('a'), old)).rejects.toMatchObject(CHANGED);
-  expect([await database.records(), connections.size]).toEqual([220, 1]);
+  // One takes the old connection and one a new connection, which must not seem to lead to two servers.
+  await Promise.all(['2', '3'].map((id) => handle(outboxEvent(id), context({ sessionId: 'new' }))));
+  expect([await database.records(), (pool as Pool).totalCount]).toEqual([3, 2]);
 });
 
 test('the crash of one Postgres backend counts as another server, and ordinary maintenance does not', async () => {
   await using server = await startPostgres({ exclusive: true });
   await using database = await InboxDatabase.create('postgres', server.url);
-  await using bouncer = await startPgBouncer({ upstream: server });
-  const pooled = new URL(database.url);
-  pooled.port = new URL(bouncer.url).port;
   await database.handler(() => undefined)(outboxEvent('first'), context());
   const url = await database.poorUser();
   await database.run('GRANT ALL ON strandline_inbox TO PUBLIC');
   const store = deadLetters({ postgres: { url } });
   await using _ = { [Symbol.asyncDispose]: () => store.close() };
   const storeServer = (): Promise<string | undefined> => Promise.resolve(store.checkpoints?.server?.());
-  const handlers = [url, pooled.href].map((address, index) =>
-    database.handler(() => undefined, { name: `n${String(index)}` }, { max: 1, url: address }),
-  );
+  const handle = database.handler(() => undefined, {}, { max: 1, url });
   // Earlier releases stored this text, and it still names a server that has not recovered.
   const [released] = await database.run('SELECT extract(epoch FROM pg_postmaster_start_time())::text AS at');
   expect(await storeServer()).toBe(released?.['at']);
@@ -154,12 +143,10 @@ test('the crash of one Postgres backend counts as another server, and ordinary m
   for (const sessionId of ['first crash', 'second crash']) {
     const session = context({ sessionId });
     const before = await storeServer();
-    // Enough new records for the inbox to stop asking for the server in each transaction.
-    for (let id = 0; id < 110; id += 1)
-      await Promise.all(handlers.map((each) => each(outboxEvent(sessionId + String(id)), session)));
+    await handle(outboxEvent(sessionId), session);
     await database.run("SELECT pg_stat_reset(), pg_stat_reset_shared('bgwriter'), pg_reload_conf()");
     await database.run('CHECKPOINT');
-    for (const each of handlers) await each(outboxEvent(`${sessionId} maintained`), session);
+    await handle(outboxEvent(`${sessionId} maintained`), session);
     expect(await storeServer()).toBe(before);
 
     const writer = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'";
@@ -170,8 +157,7 @@ test('the crash of one Postgres backend counts as another server, and ordinary m
     await waitUntil('the server has recovered', () => hasRecovered().catch(() => false));
 
     expect(await storeServer()).not.toBe(before);
-    for (const each of handlers)
-      await expect(each(outboxEvent('late'), session)).rejects.toMatchObject(CHANGED);
+    await expect(handle(outboxEvent('late'), session)).rejects.toMatchObject(CHANGED);
   }
 });
 

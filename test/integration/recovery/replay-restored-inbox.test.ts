@@ -1,169 +1,18 @@
-import {
-  databaseKinds,
-  testOutbox,
-  waitUntil,
-  type DatabaseKind,
-  type TestOutbox,
-} from '@strandline/test-kit';
-import {
-  deadLetters,
-  definePipeline,
-  inbox,
-  PermanentError,
-  route,
-  routeEffect,
-  type Handler,
-  type InboxOptions,
-  type Pipeline,
-  type PipelineOptions,
-  type ReplayOptions,
-  type ReplaySummary,
-} from 'strandline';
+import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { inbox, PermanentError, route, routeEffect, type Handler, type InboxOptions } from 'strandline';
 import type pg from 'pg';
 import { describe, expect, test } from 'vitest';
 import { dump } from '../../upgrade/generate/dump.js';
-import { gate, InboxDatabase, type TestEffect } from '../shared/inbox-database.js';
-import { Pipelines } from '../shared/pipelines.js';
+import { gate, type TestEffect } from '../shared/inbox-database.js';
+import { append, HANDLERS, inThread, Shop } from '../shared/inbox-shop.js';
 
-const TABLES = ['trail', 'strandline_inbox'];
 const ALL = { from: 'earliest' } as const;
 const BACKUP = { from: { bookmark: 'backup' } } as const;
 const REFUSED = { code: 'REPLAY_REFUSED', remedy: expect.stringContaining('strandline rebuild') as string };
 /** The shortest that there is. */
 const KEEP = 1_000;
-
-const append: TestEffect = (tx, { key, id }, { replay }) =>
-  tx.run('INSERT INTO trail (k, id, replayed) VALUES (?, ?, ?)', [key, id, Number(replay)]);
-
-/** A pipeline whose effects are in another database than its outbox and SQL store, so that a restore takes back only those. */
-class Shop implements AsyncDisposable {
-  readonly pipelines: Pipelines;
-  #pipeline: Pipeline | undefined;
-
-  static async create(kind: DatabaseKind): Promise<Shop> {
-    const db = await InboxDatabase.create(kind);
-    await db.run('CREATE TABLE trail (k VARCHAR(64), id VARCHAR(64), replayed INT)');
-    return new Shop(await testOutbox(kind), db);
-  }
-
-  private constructor(
-    readonly outbox: TestOutbox,
-    readonly db: InboxDatabase,
-  ) {
-    this.pipelines = new Pipelines(outbox, 'orders');
-  }
-
-  get pipeline(): Pipeline {
-    return this.#pipeline ?? expect.fail('no pipeline is started');
-  }
-
-  /** Replaces the running pipeline. An event's type is its payload. */
-  async start(options: object): Promise<Pipeline> {
-    await this.#pipeline?.stop();
-    const store = { [this.db.isPostgres ? 'postgres' : 'mysql']: { url: this.outbox.url } };
-    const all = {
-      name: 'orders',
-      source: this.outbox.source({ outbox: { type: 'payload' } }),
-      deadLetters: deadLetters(store),
-      ...this.pipelines.shared,
-      ...options,
-    };
-    this.#pipeline = this.pipelines.keep(definePipeline(all as unknown as PipelineOptions));
-    await this.#pipeline.start();
-    return this.#pipeline;
-  }
-
-  /** Each event is a key, or `key:type`. */
-  insert(...events: readonly string[]): Promise<string[]> {
-    const rows = events.map((event) => event.split(':'));
-    return this.outbox.insert(rows.map(([key = '', payload = 'paid']) => ({ key, payload })));
-  }
-
-  /** Resolves when the live pipeline has settled them, and saved that. */
-  async commit(...events: readonly string[]): Promise<string[]> {
-    const ids = await this.insert(...events);
-    for (const [index, id] of ids.entries())
-      await waitUntil(`event ${id} is settled`, async () => {
-        const { state } = await this.pipeline.waitFor({ key: events[index]?.split(':')[0] ?? '', id });
-        return state !== 'timeout';
-      });
-    await waitUntil('all is saved', () => this.pipeline.status().unsaved === 0);
-    return ids;
-  }
-
-  /** Dumps the inbox's database. The result drops its tables, and loads the dump. */
-  async backUp(): Promise<() => Promise<void>> {
-    await this.pipeline.bookmark('backup');
-    const statements = await dump(this.db, TABLES);
-    return async () => {
-      for (const statement of [`DROP TABLE ${TABLES.join()}`, ...statements]) await this.db.run(statement);
-    };
-  }
-
-  async replay(options: ReplayOptions): Promise<ReplaySummary> {
-    return (await this.pipeline.replay(options)).finished;
-  }
-
-  /** The ids of the applied events, each with `r` if it had `ctx.replay`. */
-  async trail(): Promise<string> {
-    const rows = await this.db.run('SELECT id, replayed FROM trail');
-    return rows
-      .map(({ id, replayed }) => String(id) + (replayed === 1 ? 'r' : ''))
-      .toSorted((a, b) => parseInt(a) - parseInt(b))
-      .join(' ');
-  }
-
-  async rows(name: string): Promise<number> {
-    return (await this.db.run('SELECT 1 FROM strandline_inbox WHERE inbox = ?', [name])).length;
-  }
-
-  /** Commits events of another key until the records that exist now have expired. */
-  async expire(name = 'orders'): Promise<void> {
-    const [{ at } = {}] = await this.db.run(
-      `SELECT CAST(MAX(recorded_at) AS ${this.db.isPostgres ? 'TEXT' : 'CHAR'}) AS at FROM strandline_inbox WHERE inbox = ?`,
-      [name],
-    );
-    const left = `SELECT 1 FROM strandline_inbox WHERE inbox = ? AND recorded_at > '2000-01-01' AND recorded_at <= '${String(at)}'`;
-    await waitUntil('the records have expired', async () => {
-      await this.commit('clock');
-      return (await this.db.run(left, [name])).length === 0;
-    });
-  }
-
-  async expectNothingLeft(): Promise<void> {
-    expect((await this.pipeline.offsets.controls.load('orders')).held).toEqual([]);
-    expect(await this.pipeline.offsets.load('orders-replay')).toBeNull();
-    expect(await this.rows('orders:replaying')).toBe(0);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.pipelines[Symbol.asyncDispose]();
-    await this.db[Symbol.asyncDispose]();
-    await this.outbox[Symbol.asyncDispose]();
-  }
-}
-
-function inThread({ db }: Shop, query: Record<string, string> = {}): object {
-  const handle = new URL('../shared/threads/inbox.mjs', import.meta.url);
-  handle.search = new URLSearchParams({ database: db.url, ...query }).toString();
-  return { handle, threads: 2 };
-}
-
-const HANDLERS: Record<string, (shop: Shop) => object> = {
-  'an inbox': ({ db }) => ({ handle: db.handler(append) }),
-  'a named inbox': ({ db }) => ({ handle: db.handler(append, { name: 'trail' }) }),
-  'shared transactions': ({ db }) => ({ handle: db.handler(append, { shareTransactions: true }) }),
-  batchInbox: ({ db }) => ({
-    batch: { across: 'keys' },
-    handle: db.batchHandler(async (tx, events, ctx) => {
-      for (const event of events) await append(tx, event, ctx);
-    }),
-  }),
-  'a loaded route': ({ db }) => ({
-    load: () => ({ handle: route({ paid: db.handler(append) }, { unknown: 'fail' }) }),
-  }),
-  threads: inThread,
-};
+/** The live pipeline then goes on after a restore, as it did up to 0.7.0. */
+const UNCHECKED = { detectFailover: false };
 
 describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
   const handlers = Object.keys(HANDLERS).filter((name) => kind === 'postgres' || name !== 'threads');
@@ -195,7 +44,7 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     await using shop = await Shop.create(kind);
     const onReplayStart = ({ key }: { key?: string }): unknown =>
       shop.db.run('DELETE FROM trail WHERE k = ?', [key]);
-    const pipeline = await shop.start({ handle: shop.db.handler(append), onReplayStart });
+    const pipeline = await shop.start({ handle: shop.db.handler(append, UNCHECKED), onReplayStart });
     await shop.commit('a');
     const restore = await shop.backUp();
     await shop.commit('a', 'b');
@@ -247,7 +96,7 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     const apply = shop.db.handler((tx, event, ctx) => {
       if (isBroken && event.type === 'bad') throw new PermanentError('bad');
       return append(tx, event, ctx);
-    });
+    }, UNCHECKED);
     const pipeline = await shop.start({
       handle: route({ paid: apply, bad: apply, filtered: apply }, { unknown: 'ignore' }),
       filter: ({ type }: { type: string }) => type !== 'filtered',
@@ -323,7 +172,7 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     expect(await shop.replay(ALL)).toMatchObject({ complete: true });
     const marks = await dump(shop.db, ['strandline_inbox']);
     await shop.expire();
-    // That release would have left the earlier mark as it was, and deleted the witness with the records.
+    // That release would have left the earlier mark as it was, and deleted the sentinel with the records.
     await shop.db.run("DELETE FROM strandline_inbox WHERE inbox <> 'orders' OR recorded_at < '2000-01-01'");
     await expect(shop.replay({ ...ALL, dryRun: true })).rejects.toMatchObject(REFUSED);
     for (const row of marks.filter((statement) => statement.includes('orders:expired')))
@@ -358,7 +207,7 @@ describe.each(databaseKinds)('on %s, a replay into an inbox', (kind) => {
     const restore = await shop.backUp();
     await shop.commit('a');
     await restore();
-    const pipeline = await shop.start({ handle: shop.db.handler(effect, { keep: KEEP }) });
+    const pipeline = await shop.start({ handle: shop.db.handler(effect, { ...UNCHECKED, keep: KEEP }) });
     const replay = await pipeline.replay({ ...ALL, key: 'a' });
     await begun.promise;
     const [before, since] = [await shop.rows('orders'), Date.now()];

@@ -86,8 +86,10 @@ export abstract class InboxDatabase implements AsyncDisposable {
     return Number(row?.['n'] ?? 0);
   }
 
-  /** By default without the claims of environments. */
-  async records(table = "strandline_inbox WHERE inbox NOT LIKE '%:environment'"): Promise<number> {
+  /** By default without the claims of environments, and the id of the records. */
+  async records(
+    table = "strandline_inbox WHERE inbox NOT LIKE '%:environment' AND inbox NOT LIKE '%:id'",
+  ): Promise<number> {
     const [row] = await this.run(`SELECT COUNT(*) AS n FROM ${table}`);
     return Number(row?.['n']);
   }

@@ -1613,6 +1613,24 @@ const restores: readonly Mutation[] = [
     line: 'mayHaveExpired(event, answer, isUndated)',
     becomes: 'false',
   },
+  {
+    name: 'a session does not inherit the witnesses of the checkpoint',
+    file: 'delivery/checkpoint/first-checkpoint.js',
+    line: 'owner?.checkpoint?.witnesses',
+    becomes: 'undefined',
+  },
+  {
+    name: 'a transaction replaces witnesses that it has not checked',
+    file: 'delivery/engine/witnesses.js',
+    line: 'checked.map(nameOf)',
+    becomes: '[...entries.keys()]',
+  },
+  {
+    name: 'a transaction does not check the witness of its key',
+    file: 'delivery/engine/witnesses.js',
+    line: 'key === null || key === own',
+    becomes: 'key === null',
+  },
 ];
 
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {

@@ -55,7 +55,7 @@ test(
       String(SHORT_RUN.restores),
     );
     expect(violations('restores', figures)).toEqual([]);
-    for (const count of ['replayed', 'leftToPipeline', 'refusedKeys', 'resumed'])
+    for (const count of ['replayed', 'leftToPipeline', 'refusedKeys', 'resumed', 'stops'])
       expect(figures.seen[count], count).toBeGreaterThan(0);
   },
 );

@@ -4,6 +4,7 @@ import type { HandlerEnvironment } from './handler-environment.js';
 import type { Mistake } from './mistake.js';
 import type { ReplayNotes } from './replay-notes.js';
 import type { SharedCall, Sharing } from './sharing.js';
+import type { Witnesses } from './witnesses.js';
 import type { Duration } from '../config/units.js';
 
 /** The context's property that holds its record. A copy or proxy of the context keeps it, and JSON omits it. */
@@ -28,6 +29,8 @@ export interface CallRecord {
   readonly outboxServer?: string | null;
   /** The `CheckpointStore.instance` of this session, and then those that this process has known before, one on each line. */
   readonly storeServers?: string | null;
+  /** Undefined in the helpers for tests, whose tables may be emptied at any time. */
+  readonly witnesses?: Witnesses | undefined;
   /** The live pipeline's name, also in a replay. */
   readonly eventsOf?: string;
   /** That pipeline's environment. Undefined for a source without environments, such as Kafka, and in `testPipeline`. */

@@ -18,10 +18,11 @@ export function aheadOf(
   saved: Positions,
   now: Positions,
   compare: Compare,
+  witnesses?: string,
 ): Records | null {
   if (server === null || !isLogPosition(saved.watermark)) return null;
   const completed = now.watermark === saved.watermark ? now.completed : since(saved.watermark, now, compare);
-  return { ahead: { server, completed } };
+  return { ahead: { server, completed, ...(witnesses !== undefined && { witnesses }) } };
 }
 
 /** The watermark can lie inside a range that an earlier owner has saved, which is then the first one. */

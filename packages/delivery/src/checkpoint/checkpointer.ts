@@ -36,6 +36,7 @@ interface Written {
   readonly watermark: Position;
   /** Changes whenever the offset comes to depend on more of the store. */
   readonly version: string;
+  readonly witnesses?: string | undefined;
 }
 
 /**
@@ -109,14 +110,17 @@ export class Checkpointer implements CommitPrerequisite {
   }
 
   ahead(saved: Positions, now: Positions): Records | null {
-    return aheadOf(this.#server, saved, now, (a, b) => this.#context.stream.compare(a, b));
+    const { stream, witnesses } = this.#context;
+    return aheadOf(this.#server, saved, now, (a, b) => stream.compare(a, b), witnesses.text);
   }
 
   async beforeCommit(watermark: Position, revision: number): Promise<Records> {
     const { settled } = this.#context.executor.progress;
     const events = this.#events;
+    // Before any wait, or they would include effects of events that this offset does not cover.
+    const { text: witnesses, revision: witnessed } = this.#context.witnesses;
     const recorded = await this.#recorder?.beforeCommit(watermark, revision);
-    const version = this.#version(settled);
+    const version = this.#version(settled, witnessed);
     const records = {
       ...recorded,
       ...this.#renumbered?.recordsAt(watermark),
@@ -125,8 +129,8 @@ export class Checkpointer implements CommitPrerequisite {
     if (version !== this.#stored.version || this.#isDue(watermark)) {
       const id = checkpointId(this.#context.stream.offset.epoch, revision);
       await (this.#recorder === null
-        ? this.#saveIfReachable({ id, watermark, version }, records)
-        : this.#save({ id, watermark, version }, records));
+        ? this.#saveIfReachable({ id, watermark, version, witnesses }, records)
+        : this.#save({ id, watermark, version, witnesses }, records));
       this.#named = id;
     }
     this.#covered = events;
@@ -153,8 +157,8 @@ export class Checkpointer implements CommitPrerequisite {
     return executor.progress.settled + counters.filtered;
   }
 
-  #version(settled = 0): string {
-    return `${String(settled)} ${String(this.#recorder?.revision)}`;
+  #version(settled = 0, witnessed = 0): string {
+    return `${String(settled)} ${String(witnessed)} ${String(this.#recorder?.revision)}`;
   }
 
   #isDue(watermark: Position): boolean {
@@ -170,13 +174,19 @@ export class Checkpointer implements CommitPrerequisite {
 
   async #save(written: Written, records: Records): Promise<void> {
     const { config, stream } = this.#context;
-    const { id, watermark } = written;
+    const { id, watermark, witnesses } = written;
     const identity = unbound(ownerIdentity(stream, records));
     this.#schedule.attempted();
     const fence = { pipeline: storedAs(config), epoch: stream.offset.epoch };
     try {
       if (
-        (await this.#store.save(fence, { id, follows: this.#acknowledged, identity, watermark })) === 'fenced'
+        (await this.#store.save(fence, {
+          id,
+          follows: this.#acknowledged,
+          identity,
+          watermark,
+          ...(witnesses !== undefined && { witnesses }),
+        })) === 'fenced'
       )
         throw new OwnershipLostError(
           'The SQL store has a newer owner, or may have lost writes in a failover or restore.',

@@ -104,10 +104,17 @@ class FinalRelease {
   async #release(stream: SourceStream, marker: HistoryMarker, stopped: Stopped): Promise<void> {
     const { offset, checkpoint, named } = stopped;
     const { epoch } = offset;
+    const { witnesses } = checkpoint;
     const revision = offset.revision + 1;
     const id = checkpointId(epoch, revision);
     const fieldsAt = await marker(this.#config, stream, offset);
-    const last = { id, follows: named, identity: unbound(offset.identity), watermark: offset.watermark };
+    const last = {
+      ...(witnesses !== undefined && { witnesses }),
+      id,
+      follows: named,
+      identity: unbound(offset.identity),
+      watermark: offset.watermark,
+    };
     const end = await stream.reserve?.((watermark) =>
       this.#save(epoch, { ...last, reserved: { watermark, fields: fieldsAt(watermark) } }),
     );

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckpointStore, Offset, SourceIdentity, SourceStream } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import { SessionWitnesses } from '../engine/witnesses.js';
 import { inLog } from '../support/position.js';
 import { checkpointId, ownerIdentity, recordsOf, unbound, type Records } from '../support/progress.js';
 import { rangesOn } from './ahead.js';
@@ -14,6 +15,7 @@ export interface FirstCheckpoint {
   /** The checkpoint that the saved offset names, if its settled ranges still hold. */
   readonly follows: string | null;
   readonly identity: SourceIdentity;
+  readonly witnesses?: string | undefined;
   /** The last owner ended between a checkpoint and its offset. In an idle log, nothing else would make that catch up. */
   readonly isOffsetBehind: boolean;
 }
@@ -22,7 +24,7 @@ export interface FirstCheckpoint {
 export async function firstCheckpoint(
   config: PipelineConfig,
   stream: SourceStream,
-  { saved, offset: claimed, server }: ClaimedProgress,
+  { saved, offset: claimed, server, owner, behind }: ClaimedProgress,
   records: Records,
 ): Promise<FirstCheckpoint | 'fenced' | null> {
   const store = checkpointsOf(config);
@@ -38,7 +40,12 @@ export async function firstCheckpoint(
   const follows = holds ? (recordsOf(saved.identity).checkpoint ?? null) : null;
   // The store has failed over since the offset was claimed with the ranges that applied to the former server.
   if (((await store.server?.()) ?? null) !== server) return 'fenced';
+  // After a failover of the store, the events ahead of the checkpoint come again, so an inbox beside it may lack their effects.
+  const ahead = behind === null && saved !== null ? recordsOf(saved.identity).ahead : undefined;
+  const inherited = [owner?.checkpoint?.witnesses, ahead?.server === server ? ahead.witnesses : undefined];
+  const witnesses = new SessionWitnesses(inherited.join(' ')).text;
   const first = {
+    ...(witnesses !== undefined && { witnesses }),
     id: checkpointId(epoch, revision),
     follows,
     identity: unbound(ownerIdentity(stream, records)),

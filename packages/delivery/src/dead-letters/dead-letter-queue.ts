@@ -86,7 +86,7 @@ export class DeadLetterQueue {
     const stopping = this.#stopping.signal;
     // Each waiting key listens, and Node takes more than ten listeners for a leak.
     setMaxListeners(Infinity, stopping);
-    const table = new DeadLetterTable(context, claimed, stopping);
+    const table = new DeadLetterTable(context, claimed, stopping, () => session.committer.flush());
     const base = { ...session, table, stopping, keys: this.#keys, writes: this.#writes };
     const catchUp = new CatchUp(context, claimed, base);
     const followers = new FollowerWriter(context, base);

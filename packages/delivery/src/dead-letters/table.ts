@@ -79,6 +79,9 @@ export class DeadLetterTable {
   readonly #stopping: AbortSignal;
   /** The log will not deliver events up to here again. Null while that is unknown. */
   #settledTo: Position | null = null;
+  readonly #commit: () => Promise<unknown>;
+  /** The revision of the witnesses when dead letters were last marked as handled. */
+  #witnessed = 0;
   #retrying = 0;
   #prunedAt = 0;
   #pruning: Promise<void> | null = null;
@@ -86,7 +89,13 @@ export class DeadLetterTable {
   #closed = false;
 
   /** @param stopping once it aborts, failed calls are not retried */
-  constructor(context: SessionContext, claimed: ClaimedTable, stopping: AbortSignal) {
+  constructor(
+    context: SessionContext,
+    claimed: ClaimedTable,
+    stopping: AbortSignal,
+    commit: () => Promise<unknown>,
+  ) {
+    this.#commit = commit;
     this.#context = context;
     this.#claimed = claimed;
     this.#stopping = stopping;
@@ -170,6 +179,10 @@ export class DeadLetterTable {
   handled(letters: readonly DeadLetter[]): Promise<DeadLetterResult | null> {
     const removes = letters.length >= BULK && letters.every(({ event }) => this.#isSettled(event.position));
     return this.write(async (store, fence) => {
+      // A handled letter never comes again, so the witness of its effect is saved first.
+      const { revision } = this.#context.witnesses;
+      if (revision > this.#witnessed) await this.#commit();
+      this.#witnessed = revision;
       await this.#context.noteLate?.(letters.map(({ event }) => event));
       return removes ? store.remove(fence, letters) : store.handled(fence, letters);
     });

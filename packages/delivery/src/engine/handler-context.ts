@@ -14,6 +14,7 @@ import {
   type ReplayRun,
   type RetryAfterOptions,
   type Sharing,
+  type Witnesses,
 } from '@strandline/core';
 import { failureOf } from '@strandline/core/mistakes';
 import type { PipelineConfig } from '../config/config.js';
@@ -70,6 +71,7 @@ export interface HandlerScope {
   readonly usesLiveRecords?: boolean | undefined;
   readonly outboxServer?: string | null | undefined;
   readonly storeServers?: string | null | undefined;
+  readonly witnesses?: Witnesses | undefined;
   readonly isBatched: boolean;
   readonly acrossKeys: boolean;
   readonly hasGroups?: boolean;
@@ -242,6 +244,10 @@ export class CallContext implements HandlerContext, CallRecord {
 
   get storeServers(): string | null {
     return this.#scope.storeServers ?? null;
+  }
+
+  get witnesses(): Witnesses | undefined {
+    return this.#scope.witnesses;
   }
 
   get outboxServer(): string | null {

@@ -10,15 +10,18 @@ import type { PipelineConfig } from '../config/config.js';
 const CODE = 'INBOX_ENVIRONMENT';
 
 /**
- * The error with which an inbox has refused its database, if this is one or was caused by one. It is made anew, because an error
+ * The error with which an inbox has refused its database or driver, if this is one or was caused by one. It is made anew, because an error
  * from a thread is a copy without a class.
  */
-export function inboxRefusalIn(error: unknown): StrandlineError | undefined {
+export function inboxRefusalIn(
+  error: unknown,
+  codes: readonly unknown[] = [CODE, 'INBOX_DRIVER'],
+): StrandlineError | undefined {
   if (error === undefined) return undefined;
-  const found = [error, ...causesOf(error)].find((one) => readThrown(one).code === CODE);
+  const found = [error, ...causesOf(error)].find((one) => codes.includes(readThrown(one).code));
   if (found === undefined) return undefined;
-  const { message = '', remedy = '' } = found as Partial<StrandlineError>;
-  return new StrandlineError(CODE, message.replace(` ${remedy}`, ''), remedy);
+  const { code = CODE, message = '', remedy = '', commands = [] } = found as Partial<StrandlineError>;
+  return new StrandlineError(code, message.replace(` ${remedy}`, ''), { remedy, commands });
 }
 
 /**

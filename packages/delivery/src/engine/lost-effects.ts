@@ -4,11 +4,14 @@ import type { CallContext } from './handler-context.js';
 import { inboxRefusalIn } from './inbox-refusal.js';
 import type { SessionContext } from './session-context.js';
 
+const LOST = 'INBOX_EFFECTS_LOST';
+const CODES: readonly unknown[] = ['INBOX_SERVER_CHANGED', LOST];
+
 /** Whether an inbox has found that earlier effects may be gone. By its code, because an error from a thread is a copy. */
 export function reportsLostEffects(error: unknown): boolean {
   if (error === undefined) return false;
   // A handler may wrap the error of its inbox.
-  return [error, ...causesOf(error)].some((one) => readThrown(one).code === 'INBOX_SERVER_CHANGED');
+  return [error, ...causesOf(error)].some((one) => CODES.includes(readThrown(one).code));
 }
 
 /**
@@ -31,9 +34,25 @@ export function endsSession({ signals }: SessionContext, ctx: CallContext, throw
   if (cause === undefined) return false;
   signals.lost(
     new OwnershipLostError(
-      'The database of the inbox has failed over or restarted, so the session begins again.',
+      'The database of the inbox has failed over, restarted or gone back, so the session begins again.',
       { cause },
     ),
   );
   return true;
+}
+
+/**
+ * Decides when lost effects stop the pipeline. The SQL store may have gone back together with the inbox. The next session then begins
+ * at an older checkpoint, whose witnesses the inbox has, and delivers the events again. So only a loss that it meets too is lasting.
+ */
+export class LostEffects {
+  /** The message of the loss that has ended the last session. It names the time of the newest missing witness. */
+  #last: string | undefined;
+
+  /** @param ending the error that has ended a session */
+  throwIfLasting(ending: unknown): void {
+    const loss = inboxRefusalIn(ending, [LOST]);
+    if (loss !== undefined && loss.message === this.#last) throw loss;
+    this.#last = loss?.message;
+  }
 }

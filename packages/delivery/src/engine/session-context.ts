@@ -23,6 +23,7 @@ import { Destination } from './destination.js';
 import { GroupGate } from './group-gate.js';
 import { handlerScope, type HandlerScope } from './handler-context.js';
 import { OwnershipGuard } from './ownership-guard.js';
+import { SessionWitnesses } from './witnesses.js';
 import { SharedWindow } from './shared-window.js';
 
 /** The only way for a component to call up into its session. */
@@ -78,6 +79,8 @@ export interface ContextOptions {
   readonly shared?: SharedLimits | undefined;
   /** See `CallRecord.storeServers`. */
   readonly storeServers?: string | null;
+  /** The saved text of the witnesses. */
+  readonly witnesses?: string | undefined;
   /** In a replay, the pipeline whose events are replayed. */
   readonly replayOf?: string;
   /** In a replay, its handler as the user gave it. Default: the pipeline's own. */
@@ -106,6 +109,7 @@ export class SessionContext {
   readonly guard: OwnershipGuard;
   readonly gate: CallGate;
   readonly scope: HandlerScope;
+  readonly witnesses: SessionWitnesses;
   /** Included in every diagnostics message. */
   readonly labels: PipelineLabels;
   /** The contexts of calls that wait for the SQL store, before or after their handler. `handlerTimeout` does not run for them. */
@@ -160,7 +164,10 @@ export class SessionContext {
     const groupGate = groups && new GroupGate({ config, groups, log, skips, dispatch });
     this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), dispatch, skips, groupGate);
     const server = hasOutboxTable(stream.identity) ? outboxServerOf(stream.identity) : null;
-    const scope = handlerScope(config, log, replayOf, server, options.storeServers);
+    this.witnesses = new SessionWitnesses(options.witnesses);
+    const isKept = (config.environment ?? config.deadLetters ?? config.partition ?? replayOf) !== undefined;
+    const witnesses = isKept ? this.witnesses : undefined;
+    const scope = { ...handlerScope(config, log, replayOf, server, options.storeServers), witnesses };
     this.scope = sharing === null ? scope : { ...scope, sharing, isBatched: false, acrossKeys: false };
     this.labels = { pipeline: this.scope.eventsOf, replay: replayOf === undefined ? null : config.name };
   }

@@ -14,6 +14,7 @@ import { checkpointsOf } from '../checkpoint/progress.js';
 import { resetForSnapshot } from '../checkpoint/volatile-offsets.js';
 import { storedAs } from '../config/config.js';
 import { openHandlers } from '../engine/handlers.js';
+import { LostEffects } from '../engine/lost-effects.js';
 import type { SharedLimits } from '../engine/session-context.js';
 import { Background } from '../session/background.js';
 import { Session } from '../session/session.js';
@@ -55,6 +56,7 @@ export class LogRunner implements Runner {
   readonly #counters = new Counters();
   readonly #observer = new Observer();
   readonly #restarts = new Restarts();
+  readonly #losses = new LostEffects();
   readonly #controls: ControlMemory;
   readonly #recovery: RunnerRecovery;
   readonly #storeServers: StoreServers;
@@ -261,6 +263,8 @@ export class LogRunner implements Runner {
       shared,
       onReplayHold,
       counters: this.#counters,
+      // Without a checkpoint, only this process knows them.
+      witnesses: (ownership.checkpoint ?? { witnesses: this.#session?.witnesses.text }).witnesses,
       ...ownership,
     });
     const { epoch, watermark } = session.stream.offset;
@@ -279,6 +283,7 @@ export class LogRunner implements Runner {
     try {
       await session.run(ownership.environment);
     } catch (error) {
+      this.#losses.throwIfLasting(error);
       if (error instanceof OwnershipLostError) how = 'taken';
       else if (!isTransient(error) && !(await this.#recovery.reopensAfter(error, session))) throw error;
       await session.shutdown.beforeNextSession();

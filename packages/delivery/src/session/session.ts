@@ -71,6 +71,7 @@ export class Session implements SessionView {
   readonly interventions: Interventions;
   readonly shutdown: Shutdown;
   readonly recorder: Recorder | null;
+  readonly witnesses: SessionContext['witnesses'];
   /** Where both stores would resume. */
   confirmed: Position;
   readonly #checkpointer: Checkpointer | null;
@@ -97,6 +98,7 @@ export class Session implements SessionView {
     this.confirmed = context.stream.offset.watermark;
     this.executor = context.executor;
     this.counters = context.counters;
+    this.witnesses = context.witnesses;
     const recorder = recording?.recorderFor(context) ?? null;
     this.recorder = recorder;
     // The controls are connected last, and are first read at a commit.

@@ -51,6 +51,8 @@ export interface Ahead {
   /** The server that the SQL store was on. */
   readonly server: string;
   readonly completed: readonly PositionRange[];
+  /** As in `StoredCheckpoint`, for these events too. */
+  readonly witnesses?: string | undefined;
 }
 
 /** It identifies a pause and holds without naming them, because the offset store must not hold the keys. */
@@ -93,6 +95,7 @@ const FIELDS: readonly string[] = [
 const aheadSchema = z.object({
   server: z.string(),
   completed: z.array(z.object({ first: z.string(), last: z.string() })),
+  witnesses: z.string().optional(),
 });
 
 export function decodeProgress({ identity, watermark, revision }: Offset): Progress {

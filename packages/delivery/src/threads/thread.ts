@@ -114,8 +114,9 @@ export class Thread {
     call.id = this.#lastId;
     this.#calls.set(call.id, call);
     const { id, handler, events, ctx } = call;
+    const witnesses = ctx.witnesses?.due(events);
     this.#writer.add(
-      { id, scope: ctx, handler, attempt: ctx.attempt, trace: activeTrace(), events },
+      { id, scope: ctx, handler, attempt: ctx.attempt, trace: activeTrace(), witnesses, events },
       this.#options.levels,
     );
     if (this.#writer.length >= FLUSH_BYTES) this.#flush();
@@ -214,6 +215,10 @@ export class Thread {
     if (result.kind === 'wrote-events' || result.kind === 'sent') {
       if (result.kind === 'sent') call.ctx.replayNotes?.sent(call.events);
       else call.ctx.replayNotes?.wroteEvents();
+      return;
+    }
+    if (result.kind === 'witness') {
+      call.ctx.witnesses?.add(...result.added);
       return;
     }
     if (result.kind === 'hidden-inbox') {

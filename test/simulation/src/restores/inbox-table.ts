@@ -9,6 +9,8 @@ interface Contents {
   readonly records: Map<Row, number>;
   /** The time of the newest record that was deleted. */
   mark: number | null;
+  /** It changes when an operator accepts a loss. */
+  id: number;
 }
 
 /** The database of an inbox, and the oracle of its effects. It imports nothing from the product. */
@@ -18,8 +20,10 @@ export class InboxTable {
   /** How many rows replays have applied. */
   replayed = 0;
   isSuspended = false;
+  /** A restore ends the open transactions. */
+  restores = 0;
   readonly #broken: (rule: string, detail: string) => void;
-  #contents: Contents = { effects: new Set(), records: new Map(), mark: null };
+  #contents: Contents = { effects: new Set(), records: new Map(), mark: null, id: 0 };
 
   constructor(broken: (rule: string, detail: string) => void) {
     this.#broken = broken;
@@ -27,6 +31,14 @@ export class InboxTable {
 
   get mark(): number | null {
     return this.#contents.mark;
+  }
+
+  get id(): number {
+    return this.#contents.id;
+  }
+
+  acceptLoss(): void {
+    this.#contents.id += 1;
   }
 
   isRecorded(row: Row): boolean {
@@ -66,10 +78,11 @@ export class InboxTable {
 
   /** Returns the function that restores it. */
   backUp(): () => void {
-    const { effects, records, mark } = this.#contents;
-    const copy = { effects: new Set(effects), records: new Map(records), mark };
+    const { effects, records } = this.#contents;
+    const copy = { ...this.#contents, effects: new Set(effects), records: new Map(records) };
     return () => {
       this.#contents = copy;
+      this.restores += 1;
     };
   }
 }

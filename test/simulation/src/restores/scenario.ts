@@ -22,6 +22,8 @@ export interface RestoreScenario extends RecoveryScenario {
   readonly steps: readonly Scheduled<Step>[];
   /** Milliseconds for which the inbox keeps a record. */
   readonly keep: number;
+  /** The inbox checks its witnesses, and the operator replays only when the pipeline stops. Otherwise it runs on. */
+  readonly checks: boolean;
 }
 
 /** Milliseconds in which the steps happen. A hold takes seconds to confirm. */
@@ -58,17 +60,21 @@ export function restoreScenarioOf(seed: number): RestoreScenario {
     at: random.between(0, SPAN),
     kind: random.pick(['crash', 'retry', 'skip'] as const),
   }));
+  const keep = random.pick([Infinity, Infinity, 1_500]);
+  const checks = random.chance(0.5);
   const steps: Scheduled<Step>[] = [
     { at: backUpAt, kind: 'back up' },
     { at: restoreAt, kind: 'restore' },
-    ...replays,
+    ...(checks ? [] : replays),
     ...others,
   ];
   const byTime = (a: { readonly at: number }, b: { readonly at: number }): number => a.at - b.at;
   return {
     seed,
     setup,
-    keep: random.pick([Infinity, Infinity, 1_500]),
+    // The lost effect of a dead letter that is older than the records needs a rebuild.
+    keep: checks && failing > 0 ? Infinity : keep,
+    checks,
     commits: commits.toSorted(byTime),
     faults: [],
     commands: [],

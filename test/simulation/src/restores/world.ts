@@ -21,11 +21,19 @@ interface Point {
   readonly rows: number;
 }
 
-/** The inbox's database is restored while the pipeline runs on, and an operator replays what it has lost. */
+/** The inbox's database is restored while the pipeline runs, and an operator replays what it has lost. */
 export class RestoreWorld {
   readonly clock: Clock;
   readonly chance: () => number;
-  readonly seen = { replayed: 0, leftToPipeline: 0, refusedKeys: 0, refusedRanges: 0, resumed: 0 };
+  readonly seen = {
+    replayed: 0,
+    leftToPipeline: 0,
+    refusedKeys: 0,
+    refusedRanges: 0,
+    resumed: 0,
+    stops: 0,
+    accepted: 0,
+  };
   readonly #scenario: RestoreScenario;
   readonly #world: World;
   readonly #table: InboxTable;
@@ -59,7 +67,41 @@ export class RestoreWorld {
   };
 
   #define(role: string): Instance {
-    return define(this.#world, role, this.#table, this.#scenario.keep);
+    return define(this.#world, role, this.#table, { ...this.#scenario, beforeEffect: this.#beforeEffect });
+  }
+
+  readonly #beforeEffect = (row: Row): void => {
+    const earlier = this.#lost().find(({ key, n }) => key === row.key && n < row.n);
+    if (earlier !== undefined)
+      this.#broken('an effect overtakes a lost one', `${nameOf(row)}, ${nameOf(earlier)}`);
+  };
+
+  /** Without the events that the operator has skipped since. */
+  #lost(): Row[] {
+    return this.#table.lost().filter((row) => this.#world.letterOf(row) !== 'skipped');
+  }
+
+  /** Follows the remedy if the pipeline has stopped: a replay, and if that has not ended the stop, the acceptance. */
+  async #answerStop(): Promise<void> {
+    const [owner, table] = [this.#owner, this.#table];
+    if (owner?.failure == null) return;
+    if (owner.failure !== 'INBOX_EFFECTS_LOST' || table.lost().length === 0)
+      this.#broken('the pipeline stops although nothing is lost', owner.failure);
+    this.seen.stops += 1;
+    if (this.seen.stops > 1) {
+      this.seen.accepted += 1;
+      table.acceptLoss();
+    } else {
+      const from = table.mark === null ? 'earliest' : { time: new Date(table.mark).toISOString() };
+      const outcome = await this.#world.runIn(
+        this.#define('replay'),
+        COMMAND_TIMEOUT,
+        async (pipeline) => (await pipeline.replay({ from })).finished,
+      );
+      if (outcome.kind !== 'done' || !outcome.value.complete)
+        this.#broken('the replay of the remedy fails', JSON.stringify(outcome));
+    }
+    owner.resume();
   }
 
   get #now(): Point {
@@ -80,6 +122,12 @@ export class RestoreWorld {
       });
     await world.sleep(1 + Math.max(0, ...[...commits, ...steps].map(({ at }) => at)));
     await this.#commands;
+    // Only a transaction can notice a loss. One that comes after a pause checks all witnesses.
+    if (this.#scenario.checks) {
+      await this.#settle();
+      world.rows.push(...world.database.commit([{ key: KEYS[0] ?? '', fate: 'ok' }], this.clock.wall));
+      for (const row of this.#table.lost()) this.#promised.add(row);
+    }
     await this.#settle();
     this.seen.replayed = this.#table.replayed;
   }
@@ -173,6 +221,7 @@ export class RestoreWorld {
       this.#table.lost().find((row) => this.#promised.has(row) && isOpen(row));
     do {
       await this.#mend();
+      await this.#answerStop();
       await world.sleep(300);
     } while ((unmailed() ?? unapplied()) !== undefined && this.clock.now < deadline);
     const [pending, lost] = [unmailed(), unapplied()];

@@ -10,6 +10,8 @@ export interface StoredCheckpoint extends OffsetSeed {
   readonly id: string;
   /** The checkpoint that the saved offset named when this one was written. */
   readonly follows: string | null;
+  /** The records that an inbox must still have, if it has the effects of the settled events. The store only keeps the text. */
+  readonly witnesses?: string | undefined;
   /**
    * Where the log was about to be released to at a stop, with the identity fields that change there. It replaces the
    * watermark only once the log begins exactly at it, which proves that no event lies in between.

@@ -1,4 +1,5 @@
-import type { HandlerEnvironment, OutboxEvent, ReplayRun } from '@strandline/core';
+import type { DueWitnesses, HandlerEnvironment, OutboxEvent, ReplayRun } from '@strandline/core';
+import { NONE_DUE } from '../../engine/witnesses.js';
 import type { TraceFields } from '../trace.js';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { readEvent, writeEvent } from './events.js';
@@ -29,6 +30,7 @@ export interface EncodedCall {
   readonly attempt: number;
   /** The span that is active at the call on the main thread; null without one. */
   readonly trace: TraceFields | null;
+  readonly witnesses?: DueWitnesses | undefined;
   /** A single event, or the events of a batch. */
   readonly events: readonly OutboxEvent[];
 }
@@ -78,6 +80,10 @@ export class CallWriter {
     to.uint32(call.attempt);
     to.nullableString(call.trace === null ? null : call.trace.traceparent);
     if (call.trace !== null) to.nullableString(call.trace.tracestate);
+    // An empty text spares the calls of other handlers than an inbox the work.
+    to.nullableString(
+      call.witnesses === NONE_DUE ? '' : call.witnesses ? JSON.stringify(call.witnesses) : null,
+    );
     to.uint32(call.events.length);
     for (const event of call.events) writeEvent(to, event);
     to.setUint32(length, to.length - begun);
@@ -209,9 +215,11 @@ export class CallReader {
     const attempt = from.uint32();
     const traceparent = from.nullableString();
     const trace = traceparent === null ? null : { traceparent, tracestate: from.nullableString() };
+    const due = from.nullableString();
+    const witnesses = due === null ? undefined : due === '' ? NONE_DUE : (JSON.parse(due) as DueWitnesses);
     const events: OutboxEvent[] = [];
     for (let left = from.uint32(); left > 0; left -= 1) events.push(readEvent(from));
-    return { id, scope: this.#scope, handler, attempt, trace, events };
+    return { id, scope: this.#scope, handler, attempt, trace, witnesses, events };
   }
 }
 

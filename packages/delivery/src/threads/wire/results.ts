@@ -1,3 +1,4 @@
+import type { Witnesses } from '@strandline/core';
 import type { ReportedFailure } from '../../engine/batch-context.js';
 import { RATE_LIMITED, type RetryDelay } from '../../engine/handler-context.js';
 import type { ByteReader, ByteWriter } from './bytes.js';
@@ -17,13 +18,14 @@ export interface ReportedResult extends FailedResult {
 }
 
 /**
- * How a call ended in its thread. A call that is still running reports the `progress` of a batch, `CallRecord.setQueued`, and its
- * `ReplayNotes`.
+ * How a call ended in its thread. A call that is still running reports the `progress` of a batch, `CallRecord.setQueued`, its
+ * `ReplayNotes`, and each new witness.
  */
 export type CallResult =
   | { readonly id: number; readonly kind: 'succeeded' | 'ignored' | 'not-called' }
   | { readonly id: number; readonly kind: 'progress' | 'queued' | 'dequeued' }
   | { readonly id: number; readonly kind: 'wrote-events' | 'sent' | 'hidden-inbox' }
+  | { readonly id: number; readonly kind: 'witness'; readonly added: Parameters<Witnesses['add']> }
   | (FailedResult & { readonly kind: 'failed'; readonly error: unknown })
   | ReportedResult;
 
@@ -39,11 +41,13 @@ const KINDS: readonly CallResult['kind'][] = [
   'wrote-events',
   'sent',
   'hidden-inbox',
+  'witness',
 ];
 
 export function writeResult(to: ByteWriter, result: CallResult): void {
   to.uint32(result.id);
   to.byte(KINDS.indexOf(result.kind));
+  if (result.kind === 'witness') to.nullableString(JSON.stringify(result.added));
   if (result.kind !== 'failed' && result.kind !== 'reported') return;
   writeDelay(to, result);
   if (result.kind === 'failed') {
@@ -64,6 +68,8 @@ export function writeResult(to: ByteWriter, result: CallResult): void {
 export function readResult(from: ByteReader): CallResult {
   const id = from.uint32();
   const kind = KINDS[from.byte()] ?? 'succeeded';
+  if (kind === 'witness')
+    return { id, kind, added: JSON.parse(from.string()) as Parameters<Witnesses['add']> };
   if (kind !== 'failed' && kind !== 'reported') return { id, kind };
   const delay = readDelay(from);
   if (kind === 'failed') return { id, kind, ...delay, error: decodeThrown(from.string()) };

@@ -10,6 +10,7 @@ import { CallReader, type CallScope, type EncodedCall } from '../wire/calls.js';
 import { decodeThrown } from '../wire/thrown.js';
 import type { FromThread } from '../messages.js';
 import { withinTrace } from '../trace.js';
+import { CallWitnesses } from './call-witnesses.js';
 import type { LogSender } from './log-sender.js';
 import type { LoadedHandler } from './load-handler.js';
 
@@ -93,6 +94,10 @@ export class CallRunner {
     if (head === undefined || handler === undefined) return;
     const scope = new WorkerScope(call.scope, this.#options);
     if (scope.pipeline !== scope.eventsOf) scope.replayNotes = this.#notesOf(id);
+    if (call.witnesses !== undefined)
+      scope.witnesses = new CallWitnesses(call.witnesses, (...added) => {
+        this.#options.results.add({ id, kind: 'witness', added });
+      });
     const ctx = isBatched
       ? new BatchCallContext(head, events, attempt, scope)
       : new CallContext(head, attempt, scope);
@@ -197,6 +202,7 @@ class WorkerScope implements HandlerScope {
   readonly replay: CallScope['replay'];
   readonly replayRun: CallScope['replayRun'];
   replayNotes: ReplayNotes | undefined;
+  witnesses: CallWitnesses | undefined;
   readonly usesLiveRecords: CallScope['usesLiveRecords'];
   readonly outboxServer: CallScope['outboxServer'];
   readonly storeServers: CallScope['storeServers'];

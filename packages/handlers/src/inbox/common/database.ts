@@ -13,6 +13,8 @@ export interface InboxRecords {
   readonly digests: readonly string[];
   /** Whether some are origin records, so that an existing digest does not settle whether its event is new. */
   readonly hasOrigins?: boolean;
+  /** The digests of records that must exist already, sorted. */
+  readonly witnesses?: readonly string[];
 }
 
 /** What the table held before a transaction's inserts. */
@@ -23,9 +25,11 @@ export interface Found {
   readonly existingAlso: readonly string[];
   /** With `hasOrigins`: all records of the same ids as those. */
   readonly related: readonly StoredRecord[];
+  /** The witnesses that did not exist. If there is one, the rest means nothing, and the transaction must be rolled back. */
+  readonly lacking: readonly string[];
 }
 
-export const NONE_FOUND: Found = { existing: [], existingAlso: [], related: [] };
+export const NONE_FOUND: Found = { existing: [], existingAlso: [], related: [], lacking: [] };
 
 /** A connection of a driver's pool, which can be compared with a new one before it is used. */
 export interface PooledConnection {

@@ -1,5 +1,6 @@
 import {
   advise,
+  givingUp,
   PermanentError,
   question,
   strandline,
@@ -16,6 +17,8 @@ export type InboxErrorCode =
    * name. Correct what the message names.
    */
   | 'INBOX_CONFIG'
+  /** The inbox's client uses Postgres.js 3, which can apply an effect twice. Upgrade the package `postgres` to version 4, or use `pg`. */
+  | 'INBOX_DRIVER'
   /**
    * The table is missing and cannot be created, its user lacks a privilege, or it has the wrong definition. Run `strandline setup`, or
    * the SQL in the message as a privileged user.
@@ -42,8 +45,13 @@ export type InboxErrorCode =
    */
   | 'INBOX_POOL_EXHAUSTED'
   /**
-   * The database failed over or restarted, so earlier effects may be gone. The pipeline begins a new session by itself, and
-   * counts no attempt.
+   * The inbox's database has gone back, as in a failover or restore, and lacks effects that it had committed. The pipeline has stopped
+   * before the next event of an affected key. Run the replay in the message, which applies only what the inbox lacks.
+   */
+  | 'INBOX_EFFECTS_LOST'
+  /**
+   * The database failed over or restarted, so the pool may have connections to a former server. The pipeline begins a new session by
+   * itself, and counts no attempt.
    */
   | 'INBOX_SERVER_CHANGED';
 
@@ -97,6 +105,14 @@ export class InboxHiddenError extends PermanentError {
 
 export function configError(problem: string): InboxError {
   return new InboxError('INBOX_CONFIG', problem, 'Correct the arguments of inbox(pool, effect, { … }).');
+}
+
+export function postgresJs3Error(): InboxError {
+  return new InboxError(
+    'INBOX_DRIVER',
+    "The inbox's client uses Postgres.js 3, which can apply an effect twice if it loses the connection of a transaction.",
+    'Upgrade the package postgres to version 4, or use the driver pg.',
+  );
 }
 
 export function sameNameError(name: string): InboxError {
@@ -240,6 +256,38 @@ export function serverChangedError(): InboxError {
     'INBOX_SERVER_CHANGED',
     'The inbox has reached another server than in its earlier transactions, or one that has restarted.',
     'Let this error reach the pipeline, which then begins a new session. If the pool spreads its connections over the nodes of one cluster, set detectFailover: false.',
+  );
+}
+
+interface LostEffects {
+  readonly table: string;
+  /** When the newest missing witness was recorded, in Unix milliseconds. */
+  readonly newest: number;
+  /** Where a replay must begin. Null if none can apply them all. */
+  readonly from: number | null;
+  /** The statements that make the inbox go on without them. */
+  readonly accept: string;
+}
+
+export function effectsLostError({ table, newest, from, accept }: LostEffects): InboxError {
+  const command = from === null ? 'rebuild' : 'replay';
+  const apply =
+    from === null
+      ? advise`A replay cannot apply them all, because the inbox is called by a function of yours, or an event was too old. Run ${strandline('rebuild')}, which needs onReplayStart (docs/guides/projections.md)`
+      : advise`Run ${strandline('replay', '--from', new Date(from).toISOString())}, which applies only what the inbox lacks`;
+  return new InboxError(
+    'INBOX_EFFECTS_LOST',
+    `The database of the inbox has gone back, as in a failover or restore: ${table} lacks the record of an effect that it committed at ${new Date(newest).toISOString()}, and earlier effects may be gone too.`,
+    question(
+      'Can the database with those effects be brought back?',
+      ['it can', "Make the inbox's address lead to it, and start the pipeline."],
+      ['it cannot', advise`${apply}, and start the pipeline.`],
+      [
+        `that ${command} has succeeded and this error remains, or this is a further database with the name of another inbox's`,
+        `Run there: ${accept}`,
+      ],
+      ['you do not need them', givingUp('Run the same statements.', 'the lost effects')],
+    ),
   );
 }
 

@@ -11,14 +11,14 @@ import type { Pruning, TableDialect } from './table.js';
  *     row          inbox            recorded_at
  *     mark         NAME:expired     events that committed until then may have lost their records
  *     suspension   NAME:replaying   no record is deleted until then; `event` begins with a digest of the replay's name
- *     witness      NAME             1970
+ *     sentinel     NAME             1970
  *
  * Releases up to 0.7.0 delete without a mark, and one may still be running. But they too delete the oldest records first, and only
  * those that are `keep` older than the record of the call that prunes. With records from Monday 9:00 to Tuesday 9:00, whatever they
  * have deleted is therefore older than Monday 9:00. With records of one morning, it is older than the day before.
  *
  * That estimate would turn against a replay: once it has written today's first records into an empty table, last week's events look
- * expired. So a replay stores the estimate as a mark, and adds the witness. The witness is the first row that such a release would
+ * expired. So a replay stores the estimate as a mark, and adds the sentinel. The sentinel is the first row that such a release would
  * delete, so the marks are complete for as long as it exists.
  *
  * No row is ever updated, because the inbox's user has no privilege for that.
@@ -39,7 +39,12 @@ interface Note {
 
 /** The values of the column `inbox` in the rows of this inbox. */
 export function namesInTable(inbox: string): string[] {
-  return [inbox, inbox + MARKS, inbox + SUSPENSIONS];
+  return [inbox, inbox + MARKS, inbox + SUSPENSIONS, idName(inbox)];
+}
+
+/** That of the row which `witness-check.ts` describes. */
+export function idName(inbox: string): string {
+  return `${inbox}:id`;
 }
 
 /** The expiry of one inbox's records. */
@@ -95,7 +100,7 @@ export class Expiry {
    * it covers a deletion in between.
    */
   async expiredUntil(): Promise<number | null> {
-    const estimate = (await this.#hasWitness()) ? null : await this.#estimate();
+    const estimate = (await this.#hasSentinel()) ? null : await this.#estimate();
     const times = [
       ...(await this.#notes(MARKS)).map(({ at }) => at),
       ...(estimate === null ? [] : [estimate]),
@@ -103,12 +108,17 @@ export class Expiry {
     return times.length === 0 ? null : Math.max(...times);
   }
 
+  /** The time of the oldest record; null if there is none. */
+  async oldest(): Promise<number | null> {
+    return (await this.#span())?.oldest ?? null;
+  }
+
   /** Makes `expiredUntil` independent of the records that are written from now on. */
-  async addWitness(): Promise<void> {
-    if (await this.#hasWitness()) return;
+  async addSentinel(): Promise<void> {
+    if (await this.#hasSentinel()) return;
     await this.#mark(await this.#estimate());
     await this.#add('', 0);
-    // An earlier release may have deleted records just before the witness came.
+    // An earlier release may have deleted records just before the sentinel came.
     await this.#mark(await this.#estimate());
   }
 
@@ -122,17 +132,19 @@ export class Expiry {
 
   /** `expiredUntil` for deletions without a mark. They never empty the table. */
   async #estimate(): Promise<number | null> {
+    const span = await this.#span();
+    if (span === null) return null;
+    const { oldest, newest } = span;
+    return Math.max(...this.#formerKeeps.map((keep) => Math.min(oldest, newest - keep) + keep * CLOCK_SHARE));
+  }
+
+  async #span(): Promise<{ oldest: number; newest: number } | null> {
     const { milliseconds } = this.#dialect;
     const [[oldest = '', newest] = []] = await this.#sql(
       `SELECT ${milliseconds('MIN(recorded_at)')} AS oldest, ${milliseconds('MAX(recorded_at)')} AS newest
         FROM ${this.#table} WHERE ${await this.#expiring()}`,
     );
-    if (oldest === '') return null;
-    return Math.max(
-      ...this.#formerKeeps.map(
-        (keep) => Math.min(Number(oldest), Number(newest) - keep) + keep * CLOCK_SHARE,
-      ),
-    );
+    return oldest === '' ? null : { oldest: Number(oldest), newest: Number(newest) };
   }
 
   /** The condition for the records that expire at all. */
@@ -142,7 +154,7 @@ export class Expiry {
     return [`inbox = ${literal(this.#inbox)}`, `recorded_at > ${time(0)}`, ...others].join(' AND ');
   }
 
-  async #hasWitness(): Promise<boolean> {
+  async #hasSentinel(): Promise<boolean> {
     const { literal, time } = this.#dialect;
     const where = `inbox = ${literal(this.#inbox)} AND recorded_at = ${time(0)}`;
     return (await this.#sql(`SELECT 1 AS found FROM ${this.#table} WHERE ${where} LIMIT 1`)).length > 0;

@@ -32,6 +32,7 @@ import type { ServerWatch } from './server-watch.js';
 import { LastingRecords } from './lasting-records.js';
 import { Leases, type Lease } from './leases.js';
 import { Turns, type Turn } from './turns.js';
+import { WitnessCheck, type Requirement } from './witness-check.js';
 
 /** The events of an unfinished insert whose records are looked at. */
 const MAX_LOOKED_AT = 100;
@@ -41,6 +42,13 @@ interface Recorded extends Pick<OpenTransaction, 'unrecordFrom'> {
   /** The events that were not recorded before, in order. */
   readonly fresh: readonly OutboxEvent[];
   readonly passed: Passed;
+  /** Gives the pipeline the transaction's witness. */
+  readonly committed: () => void;
+}
+
+/** A transaction has not found these witnesses. */
+interface Lacking {
+  readonly lacking: readonly string[];
 }
 
 /** The records of some events, and the digests of each event. The live ones are those that a rebuild inserts as well. */
@@ -62,6 +70,7 @@ export class Inbox<Tx> {
   readonly #turns: Turns;
   readonly #pruner: Pruner;
   readonly #watch: ServerWatch | null;
+  readonly #witnesses: WitnessCheck | null;
   readonly #backoff = new DatabaseBackoff();
   readonly #allowances = new Allowances();
   readonly #abandoned = new AbandonedTransactions();
@@ -80,6 +89,7 @@ export class Inbox<Tx> {
     this.#claims = new HeldClaims(new Claims(database, options));
     this.lasting = new LastingRecords(database, options, effect, this.#claims);
     this.#watch = watch;
+    this.#witnesses = options.detectFailover ? new WitnessCheck(database, keep) : null;
     this.#database = database;
     this.#name = name;
     this.#keep = keep;
@@ -117,7 +127,7 @@ export class Inbox<Tx> {
     try {
       if (events.some(this.#abandoned.has)) await this.#abandoned.waitFor(events, ctx, abort);
       turn = this.#turns.take();
-      const { lease, fresh, passed, unrecordFrom } = await this.#begin(events, ctx, abort, turn);
+      const { lease, fresh, passed, unrecordFrom, committed } = await this.#begin(events, ctx, abort, turn);
       const { connection } = lease;
       const open = { abort, connection, unrecordFrom };
       await this.#apply(connection, events, fresh, (tx) => effect(tx, fresh, open), ctx, abort, turn);
@@ -127,6 +137,7 @@ export class Inbox<Tx> {
           throw this.#backoff.waitsOut(error, ctx) ? this.#backoff.refused(error, ctx) : error;
         });
       }
+      committed();
       this.#backoff.committed();
       this.#allowances.forget(events);
       if (isLastingReplay || !this.#pruner.isDue(ctx)) this.#leases.done(lease);
@@ -159,12 +170,23 @@ export class Inbox<Tx> {
       if (this.#prepared !== true) await abort.wait(() => this.#prepare());
       const claim = this.#claims.missingFor(ctx);
       if (claim !== null) await abort.wait(claim);
-      const lease = await abort.wait(
-        () => this.#leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
-        (late) => void this.#leases.release(late.connection),
-      );
-      call?.setQueued?.(false);
-      return { lease, ...(await this.#record(lease.connection, events, ctx, abort, turn)) };
+      const own = this.#recordsFor(events, ctx);
+      const identify = this.#witnesses?.missingFor(own.records.inbox, ctx);
+      if (identify) await abort.wait(identify);
+      for (;;) {
+        const lease = await abort.wait(
+          () => this.#leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
+          (late) => void this.#leases.release(late.connection),
+        );
+        call?.setQueued?.(false);
+        const required = this.#witnesses?.required(own.records.inbox, events, ctx) ?? null;
+        const insert = (): Promise<Recorded | Lacking> =>
+          this.#insertRecords(lease.connection, events, own, required, ctx);
+        const recorded = await this.#record(lease.connection, events, insert, ctx, abort, turn);
+        if (!('lacking' in recorded)) return { lease, ...recorded };
+        await this.#leases.rollBackAndRelease(lease.connection, undefined);
+        await abort.wait(async () => required && this.#witnesses?.explain(required, recorded.lacking, ctx));
+      }
     } catch (error) {
       if (errorKind(error) === 'table-missing') {
         this.#prepared = null;
@@ -268,15 +290,17 @@ export class Inbox<Tx> {
   async #record(
     connection: InboxConnection<Tx>,
     events: readonly OutboxEvent[],
+    insert: () => Promise<Recorded | Lacking>,
     ctx: HandlerContext,
     abort: AbortWatch,
     turn: Turn,
-  ): Promise<Recorded> {
+  ): Promise<Recorded | Lacking> {
     try {
-      const recorded = await abort.wait(() => this.#insertRecords(connection, events, ctx));
+      const recorded = await abort.wait(insert);
       abort.throwIfAborted();
       this.#watch?.check(ctx, connection.server);
-      if (recorded.fresh.length < events.length) this.#logSkipped(events, new Set(recorded.fresh), ctx);
+      if ('fresh' in recorded && recorded.fresh.length < events.length)
+        this.#logSkipped(events, new Set(recorded.fresh), ctx);
       return recorded;
     } catch (error) {
       // The insert may still be waiting for another transaction, and a ROLLBACK would queue behind it.
@@ -328,17 +352,24 @@ export class Inbox<Tx> {
   async #insertRecords(
     connection: InboxConnection<Tx>,
     events: readonly OutboxEvent[],
+    { records, digests, live, liveDigests }: EventRecords,
+    required: Requirement | null,
     ctx: HandlerContext,
-  ): Promise<Recorded> {
-    const { records, digests, live, liveDigests } = this.#recordsFor(events, ctx);
-    const { existing, existingAlso, related } = await connection.record(records, live, ctx);
+  ): Promise<Recorded | Lacking> {
+    const found = await connection.record({ ...records, witnesses: required?.digests ?? [] }, live, ctx);
+    const { existing, existingAlso, related, lacking } = found;
+    if (lacking.length > 0) return { lacking };
+    let fresh = events;
+    const committed = (): void => {
+      if (required !== null) this.#witnesses?.committed(required, { ...found, events, digests, fresh }, ctx);
+    };
     const unrecordFrom = async (event: OutboxEvent): Promise<void> => {
       const kept = events.indexOf(event);
       await unrecord(connection, records, existing, digests.slice(0, kept));
       if (live !== undefined) await unrecord(connection, live, existingAlso, liveDigests.slice(0, kept));
     };
     const passed = { database: this.#database, inbox: records.inbox, digests: records.digests, skipped: [] };
-    if (existing.length === 0 && !records.hasRepeats) return { fresh: events, passed, unrecordFrom };
+    if (existing.length === 0 && !records.hasRepeats) return { fresh, passed, unrecordFrom, committed };
     const onDoubt = ({ table, id }: OutboxEvent): void => {
       ctx.log.warn(
         {
@@ -352,12 +383,12 @@ export class Inbox<Tx> {
         "Skipped an event that is newer than an earlier release's record of its id. Either the inbox's clock is behind, or the ids have started over.",
       );
     };
-    const fresh = unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
+    fresh = unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
     const applied = new Set<OutboxEvent | undefined>(fresh);
     const skipped = digests.flatMap(({ id, origin }, index) =>
       applied.has(events[index]) ? [] : (origin ?? id),
     );
-    return { fresh, passed: { ...passed, skipped }, unrecordFrom };
+    return { fresh, passed: { ...passed, skipped }, unrecordFrom, committed };
   }
 
   #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {

@@ -122,7 +122,7 @@ export class LastingRecords implements InboxAccess {
 
   async #prepare(subject: Subject): Promise<void> {
     await (await this.#database.table()).prepare(this.#options.create);
-    await this.#withExpiry(await this.#stored(subject, true), (expiry) => expiry.addWitness());
+    await this.#withExpiry(await this.#stored(subject, true), (expiry) => expiry.addSentinel());
   }
 
   async #read(given: Subject, events: readonly OutboxEvent[], server: string | null): Promise<InboxAnswer[]> {

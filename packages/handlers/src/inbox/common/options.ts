@@ -23,8 +23,8 @@ export interface InboxOptions {
    */
   readonly keep?: Duration;
   /**
-   * Whether reaching another server, or a restarted one, ends the pipeline's session. Default true. Turn it off for a
-   * cluster with several writable nodes behind one address.
+   * Whether the inbox checks that its database still has its earlier effects, and follows its address to another server. Default
+   * true. Turn it off for a cluster with several writable nodes behind one address.
    */
   readonly detectFailover?: boolean;
   /**

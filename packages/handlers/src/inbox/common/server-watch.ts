@@ -32,8 +32,8 @@ interface Address {
 const watches = new WeakMap<object, ServerWatch>();
 
 /**
- * Binds each session of a pipeline to the server of its first transaction. A failover can lose committed effects, and a pool
- * can reach the new server before the pipeline notices. A key's next event would then be applied ahead of the lost one.
+ * Keeps effects off a former primary that stays writable, where they would be lost. It binds each session of a pipeline to the server
+ * of its first transaction, and the next session closes the connections that lead elsewhere. Only the witnesses show a loss.
  */
 export class ServerWatch {
   readonly #sessions = new Map<string, WatchedSession>();
@@ -117,18 +117,7 @@ export class ServerWatch {
     if (first === CHANGED) throw serverChangedError();
     if (server === null || server === first) return;
     session.server = CHANGED;
-    ctx.log.warn(
-      {
-        before: first,
-        now: server,
-        ...warning(
-          'INBOX_SERVER_CHANGED',
-          'If the inbox is on another server than deadLetters, and that has lost commits, replay from before the failover.',
-        ),
-      },
-      'The database of the inbox has failed over or restarted. Recent effects may have been lost, unless the inbox is on ' +
-        'the server of deadLetters: only then does the pipeline deliver their events again.',
-    );
+    ctx.log.info({ before: first, now: server }, 'The database of the inbox has failed over or restarted.');
     throw serverChangedError();
   }
 

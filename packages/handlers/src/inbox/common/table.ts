@@ -27,6 +27,8 @@ export interface TableDialect {
   readonly milliseconds: (time: string) => string;
   /** An expression that names the connection's database and server, for messages. */
   readonly database: string;
+  /** An expression for the name of the database. It is empty where the table's own name includes that. */
+  readonly databaseName: string;
   ddl(table: TableName): string[];
   /** What is wrong with the table's definition. Null if it is right, and undefined if there is no such table. */
   problemOf(sql: Sql, table: TableName): Promise<string | null | undefined>;

@@ -128,18 +128,22 @@ class PostgresSession implements OrmSession {
         also.digests.join(),
       ));
     const existingAlso = without(also?.digests ?? [], insertedAlso?.flat() ?? []);
+    // A witness is lacking if its insert succeeds.
+    const { witnesses = [] } = records;
     const [[server = null, transaction = '', inserted = ''] = []] = await this.#withGuard(
       `WITH inserted AS (${insert})
       SELECT ${POSTGRES_INSTANCE} AS server, concat_ws(' ', pg_backend_pid(), extract(epoch FROM now())) AS began,
         string_agg(digest, ',') AS digests FROM inserted`,
       records.inbox,
-      records.digests.join(),
+      [...witnesses, ...records.digests].join(),
     );
     this.server = server;
     this.#transaction = transaction;
     this.#isRecorded = true;
-    const existing = without(records.digests, inserted.split(','));
+    const added = inserted.split(',');
+    const existing = without(records.digests, added);
     return {
+      lacking: witnesses.filter((digest) => added.includes(digest)),
       existing,
       existingAlso,
       related: await selectRelated(this.#sql, this.#table, records, existing),

@@ -21,7 +21,12 @@ import {
   limitShared,
   TRIP_GUARD,
 } from '../common/postgres-guard.js';
-import { deleteRecords, PostgresRecords, selectRelated } from '../statements/postgres-records.js';
+import {
+  deleteRecords,
+  knownServers,
+  PostgresRecords,
+  selectRelated,
+} from '../statements/postgres-records.js';
 import { fencePostgres } from './fence.js';
 import { placeOnPostgres } from './home.js';
 import { cancelStatement, isBusy, selectServer, serverAtAddress } from './postgres-servers.js';
@@ -127,14 +132,10 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
   }
 
   async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
-    const { existing, existingAlso, server } = await this.#records.insert(this.tx, records, also);
+    const { server, ...found } = await this.#records.insert(this.tx, records, also);
     this.server = server;
-    if (existing.length === 0) return { existing, existingAlso, related: [] };
-    return {
-      existing,
-      existingAlso,
-      related: await selectRelated(sqlOn(this.tx), this.#table, records, existing),
-    };
+    if (found.existing.length === 0) return { ...found, related: [] };
+    return { ...found, related: await selectRelated(sqlOn(this.tx), this.#table, records, found.existing) };
   }
 
   run(effect: (tx: PoolClient) => unknown): unknown {
@@ -191,8 +192,10 @@ class PostgresInboxConnection implements InboxConnection<PoolClient>, PooledConn
     return String(await sqlOn(this.tx)('SHOW transaction_read_only')) === 'on';
   }
 
-  askServer(): Promise<string | null> {
-    return selectServer(this.tx);
+  async askServer(): Promise<string | null> {
+    const server = await selectServer(this.tx);
+    knownServers.set(this.tx, server);
+    return server;
   }
 
   askAddress(): Promise<string | null> {

@@ -7,6 +7,7 @@ import { rangesOf, type StoredRecord } from '../common/origins.js';
 import type { Sql } from '../common/sql.js';
 
 const DUPLICATE = 1062;
+const SEVERAL_ROWS = 1242;
 /** Rows in one statement: at most 750 kB, well below any default `max_allowed_packet`. */
 const ROWS = 5_000;
 /** Ranges in one query. With too many for its memory limit, the optimizer reads the whole table. */
@@ -44,11 +45,21 @@ export async function insertRecords(
 ): Promise<Found> {
   let missing = also === undefined ? [records] : [also, records];
   let found = NONE_FOUND;
+  const witnesses = { inbox: records.inbox, digests: records.witnesses ?? [] };
   for (;;) {
     try {
-      for (const each of missing) await insert(session, each, session.marksAtOnce && each === missing.at(-1));
+      for (const each of missing) {
+        const isOwn = each === missing.at(-1);
+        await insert(session, each, session.marksAtOnce && isOwn, isOwn ? witnesses.digests : []);
+      }
       return found;
     } catch (error) {
+      if (errnoOf(error) === SEVERAL_ROWS) {
+        await session.send(session.restart);
+        const lacking = without(witnesses.digests, await selectExisting(session, witnesses));
+        if (lacking.length === 0) throw error;
+        return { ...NONE_FOUND, existing: records.digests, lacking };
+      }
       if (errnoOf(error) !== DUPLICATE) throw error;
       const before = countOf(missing);
       await session.send(session.restart);
@@ -58,7 +69,7 @@ export async function insertRecords(
       const related =
         records.hasOrigins === true ? await selectRelated(session, records.inbox, existing) : [];
       const existingAlso = without(also?.digests ?? [], missing[0]?.digests ?? []);
-      found = { existing, existingAlso, related };
+      found = { existing, existingAlso, related, lacking: [] };
       // The effect must not inherit the snapshot of these reads, nor their locks under SERIALIZABLE.
       await session.send(session.restart);
       if (countOf(missing) === before) throw error;
@@ -133,11 +144,13 @@ async function insert(
   { send, table, now }: RecordSession,
   { inbox, digests }: InboxRecords,
   isMarked: boolean,
+  witnesses: readonly string[],
 ): Promise<void> {
   const before = `(${literal(inbox)},x'`;
   const after = `',${now})`;
   for (const chunk of chunksOf(digests)) {
-    const head = `INSERT INTO ${table} (inbox, event, recorded_at) VALUES ${before}`;
+    const name = chunk[0] === digests[0] ? nameIfWitnessed(table, inbox, witnesses) : literal(inbox);
+    const head = `INSERT INTO ${table} (inbox, event, recorded_at) VALUES (${name},x'`;
     const rows = isMarked ? [...chunk, inProgressDigestOf(chunk[0] ?? '')] : chunk;
     // Joined as a whole, because concatenation would copy the text once more.
     const pieces = rows.map(
@@ -145,6 +158,20 @@ async function insert(
     );
     await send(pieces.join(`${after},${before}`));
   }
+}
+
+/**
+ * An expression for the name, which fails with `SEVERAL_ROWS` if a witness is lacking. A null would be only a warning without strict
+ * mode. Each witness has a subquery of its own, because a list could be read as a range, which would lock the records of others.
+ */
+function nameIfWitnessed(table: string, inbox: string, witnesses: readonly string[]): string {
+  const name = literal(inbox);
+  if (witnesses.length === 0) return name;
+  const isLacking = witnesses.map(
+    (digest) =>
+      `NOT EXISTS (SELECT 1 FROM ${table} AS witness WHERE witness.inbox = ${name} AND witness.event = x'${digest}')`,
+  );
+  return `(SELECT ${name} UNION ALL SELECT '' FROM DUAL WHERE ${isLacking.join(' OR ')})`;
 }
 
 async function withoutExisting(

@@ -1,4 +1,4 @@
-import { codeOf, isRelayed, POSTGRES_RECOVERY, POSTGRES_INSTANCE, postgresLiteral } from '@strandline/sql';
+import { codeOf, POSTGRES_INSTANCE, postgresLiteral } from '@strandline/sql';
 import type { PoolClient, QueryResult } from 'pg';
 import { without, type Found, type InboxRecords } from '../common/database.js';
 import { rolledBackError } from '../common/errors.js';
@@ -14,107 +14,87 @@ const SKIP_EXISTING = "ON CONFLICT (inbox, event) DO NOTHING RETURNING encode(ev
 /** Transactions expect duplicates until this many records in a row have been new. */
 const EXPECT_DUPLICATES_FOR = 100;
 
-/** With the end of its last recovery, this identifies the server. A promoted standby has its own. */
-const START_TIME = 'pg_catalog.pg_postmaster_start_time()';
-const SELECT_SERVER = `SELECT ${POSTGRES_INSTANCE} AS server, pg_catalog.pg_backend_pid()::text AS pid;`;
+const SELECT_SERVER = `SELECT ${POSTGRES_INSTANCE} AS server;`;
 
-type Result = QueryResult<{ digest: string; server?: string; pid?: string }>;
+type Result = QueryResult<{ digest: string; server?: string }>;
 
-export interface Inserted extends Pick<Found, 'existing' | 'existingAlso'> {
-  /** The server of the transaction. */
+export interface Inserted extends Omit<Found, 'related'> {
+  /** The server that the connection led to when it was last asked. */
   readonly server: string | null;
 }
+
+/** The server of each connection. A pooler may have moved it since, and the witnesses show whether that has lost anything. */
+export const knownServers = new WeakMap<object, string | null>();
 
 /**
  * Begins a transaction, inserts the records and opens the guard in one round trip. The values are literals, because a
  * message with parameters holds only one statement. No session state is used, so a transaction pooler works.
  *
- * ON CONFLICT makes an insert up to twice as expensive, and a query for the server costs as much as inserting one record.
- * A transaction therefore assumes that its records are new and that the server is the previous one, and starts over if
- * either is wrong. It assumes nothing soon after a duplicate, or after the start, when events from before a crash may be
- * repeated.
+ * ON CONFLICT makes an insert up to twice as expensive. A transaction therefore assumes that its records are new, and starts over if
+ * that is wrong. It does not assume it soon after a duplicate, or after the start, when events from before a crash may be repeated.
  *
- * Even testing that assumption adds a sixth to the server's work for a single event. A direct connection cannot change its
- * server, so it is asked only once.
+ * A witness is inserted too, and is lacking if that succeeds. Under SERIALIZABLE, a query for it would lock a page of the index, and
+ * make concurrent transactions fail.
  */
 export class PostgresRecords {
   readonly #table: string;
-  readonly #selectServer: string;
-  /** The server of each direct connection. Null for a connection through a pooler. */
-  readonly #directServers = new WeakMap<PoolClient, string | null>();
-  #server: string | null = null;
+  readonly #namesServer: boolean;
   #newInARow = 0;
 
   constructor(table: string, namesServer: boolean) {
-    this.#selectServer = namesServer ? SELECT_SERVER : '';
+    this.#namesServer = namesServer;
     this.#table = table;
   }
 
-  insert(tx: PoolClient, records: InboxRecords, also?: InboxRecords): Promise<Inserted> {
-    // A batch shares the test among its events, and gains less from knowing the connection than it would pay to ask.
-    const mustAsk =
-      this.#selectServer !== '' && records.digests.length <= ONE_EVENT && !this.#directServers.has(tx);
-    return mustAsk || this.#newInARow < EXPECT_DUPLICATES_FOR
-      ? this.#insertMissing(tx, records, also)
-      : this.#insertAll(tx, records, also);
-  }
-
-  async #insertAll(tx: PoolClient, records: InboxRecords, also: InboxRecords | undefined): Promise<Inserted> {
-    const direct = this.#directServers.get(tx) ?? null;
-    const server = direct ?? this.#server;
-    try {
-      const results = await begin(
-        tx,
-        this.#also(also) + this.#statement(records, direct === null ? server : null),
-      );
-      if (results.at(-2)?.rowCount === records.digests.length)
-        return { existing: [], existingAlso: existingOf(also, results.at(-3)), server };
-    } catch (error) {
-      if (codeOf(error) !== UNIQUE_VIOLATION) throw error;
-    }
-    await tx.query('ROLLBACK');
-    return this.#insertMissing(tx, records, also);
-  }
-
-  async #insertMissing(
-    tx: PoolClient,
-    records: InboxRecords,
-    also: InboxRecords | undefined,
-  ): Promise<Inserted> {
-    const { digests } = records;
-    const results = await begin(
-      tx,
-      `${this.#selectServer}${this.#also(also)}${this.#statement(records)} ${SKIP_EXISTING}`,
-    );
-    const existing = existingOf(records, results.at(-2));
+  async insert(tx: PoolClient, records: InboxRecords, also?: InboxRecords): Promise<Inserted> {
+    const { inbox, digests, witnesses = [] } = records;
+    const mustAsk = this.#namesServer && !knownServers.has(tx);
+    const before =
+      (mustAsk ? SELECT_SERVER : '') +
+      (witnesses.length === 0 ? '' : `${this.#statement({ inbox, digests: witnesses })} ${SKIP_EXISTING};`) +
+      (also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`);
+    const statements = before + this.#statement(records);
+    const allNew =
+      this.#newInARow < EXPECT_DUPLICATES_FOR ? null : await beginUnlessDuplicate(tx, statements);
+    const results = allNew ?? (await begin(tx, `${statements} ${SKIP_EXISTING}`));
+    const existing = allNew === null ? existingOf(records, results.at(-2)) : [];
     this.#newInARow = existing.length > 0 ? 0 : this.#newInARow + digests.length;
-    const { server = null, pid } = results[1]?.rows[0] ?? {};
-    this.#server = server;
-    this.#directServers.set(tx, isRelayed(tx, Number(pid)) ? null : server);
-    return { existing, existingAlso: existingOf(also, results.at(-3)), server };
+    if (mustAsk) knownServers.set(tx, results[1]?.rows[0]?.server ?? null);
+    return {
+      existing,
+      existingAlso: existingOf(also, results.at(-3)),
+      lacking: witnesses.length === 0 ? [] : digestsIn(results[mustAsk ? 2 : 1]),
+      server: knownServers.get(tx) ?? null,
+    };
   }
 
-  #also(also: InboxRecords | undefined): string {
-    return also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`;
-  }
-
-  /** @param server if given, any other server inserts nothing */
-  #statement({ inbox, digests }: InboxRecords, server: string | null = null): string {
+  #statement({ inbox, digests }: InboxRecords): string {
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
     const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, statement_timestamp()`;
-    if (server === null && digests.length <= ONE_EVENT)
+    if (digests.length <= ONE_EVENT)
       return `${insert} VALUES (${digests.map((digest) => rowOf(bytesOf(digest))).join('), (')})`;
-    const bytes = bytesOf(digests.join(''));
     const offsets = `generate_series(1, ${String(digests.length * DIGEST_BYTES)}, ${String(DIGEST_BYTES)})`;
-    const each = digests.length === 1 ? bytes : `substr(${bytes}, ${offsets}, ${String(DIGEST_BYTES)})`;
-    return `${insert} SELECT ${rowOf(each)}${server === null ? '' : ` WHERE ${isOn(server)}`}`;
+    return `${insert} SELECT ${rowOf(`substr(${bytesOf(digests.join(''))}, ${offsets}, ${String(DIGEST_BYTES)})`)}`;
   }
 }
 
+/** Null if a record exists. The transaction is then rolled back. */
+async function beginUnlessDuplicate(tx: PoolClient, statements: string): Promise<Result[] | null> {
+  try {
+    return await begin(tx, statements);
+  } catch (error) {
+    if (codeOf(error) !== UNIQUE_VIOLATION) throw error;
+  }
+  await tx.query('ROLLBACK');
+  return null;
+}
+
+function digestsIn(inserted: Result | undefined): string[] {
+  return inserted?.rows.map(({ digest }) => digest) ?? [];
+}
+
 function existingOf(records: InboxRecords | undefined, inserted: Result | undefined): readonly string[] {
-  return records === undefined
-    ? []
-    : without(records.digests, inserted?.rows.map(({ digest }) => digest) ?? []);
+  return records === undefined ? [] : without(records.digests, digestsIn(inserted));
 }
 
 /** As `InboxConnection.unrecord`. If an effect has ended the transaction, rows with these digests are another process's. */
@@ -156,15 +136,6 @@ export async function selectRelated(
 
 function bytesOf(hex: string): string {
   return `E'\\\\x${hex}'::bytea`;
-}
-
-/** Compares the parts of the server's name, because formatting it would add a quarter to the cost of a transaction. */
-function isOn(server: string): string {
-  const [start = '', recovery] = server.split(' ');
-  const hasStart = `${START_TIME} = ${postgresLiteral(start)}`;
-  return recovery === undefined
-    ? hasStart
-    : `${hasStart} AND ${POSTGRES_RECOVERY} = ${postgresLiteral(recovery)}`;
 }
 
 /** pg returns one result for each statement, which its types do not say. */

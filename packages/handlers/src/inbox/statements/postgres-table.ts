@@ -28,6 +28,7 @@ export const POSTGRES_TABLE: TableDialect = {
   time: (milliseconds) => `'${new Date(milliseconds).toISOString()}'::timestamptz`,
   hex: (bytes) => `encode(${bytes}, 'hex')`,
   milliseconds: (time) => `floor(extract(epoch FROM ${time}) * 1000)::text`,
+  databaseName: 'current_database()::text',
   database: "concat(current_database(), ' on ', host(inet_server_addr()), ':', current_setting('port'))",
 
   ddl: (table) => [
