@@ -102,10 +102,13 @@ interface PostgresJs {
   end(): Promise<void>;
 }
 
-test.each([
-  ['postgres-3', 1],
-  ['postgres', 0],
-])('the package %s gets %i warning about Postgres.js 3, in the log and in doctor', async (name, expected) => {
+const ADD = `UPDATE counters SET n = n + 1 WHERE k = 'a'`;
+
+async function withPostgresJs(name: string): Promise<{
+  db: Awaited<ReturnType<typeof createDatabase>>;
+  client: InboxAdapter<Tx>;
+  onAdapter: () => Handle;
+}> {
   const db = await createDatabase('postgres');
   onTestFinished(() => dropDatabase(db));
   const { default: postgres } = (await ormPackages.import(name)) as {
@@ -116,28 +119,32 @@ test.each([
   };
   const sql = postgres(db.url, { onnotice: nothing });
   onTestFinished(() => sql.end());
-  const add = `UPDATE counters SET n = n + 1 WHERE k = 'a'`;
-  const onDrizzle = (): Handle => inbox(drizzle(sql), (tx) => tx['execute']?.(add));
   const adapter: InboxAdapter<PostgresJs> = {
     transaction: (work) => sql.begin(work),
     runSql: (tx, text) => tx.unsafe(text),
   };
+  return { db, client: drizzle(sql), onAdapter: () => inbox(adapter, (tx) => tx.unsafe(ADD)) };
+}
 
-  const atStart = new TestLog();
-  await runPipeline({ handle: onDrizzle(), log: atStart }, []);
-  expect(atStart.count('Postgres.js 3')).toBe(expected);
-  for (const handle of [onDrizzle(), inbox(adapter, (tx) => tx.unsafe(add))]) {
-    const findings = await (handle as HandlerParts).diagnose?.({} as never);
-    expect(
-      findings?.filter(({ check, result }) => check === 'inbox-driver' && result === 'warn'),
-    ).toHaveLength(expected);
-    const log = new TestLog();
-    for (const _ of [1, 2]) await handle(outboxEvent(randomUUID()), context({ log }));
-    expect(log.count('Postgres.js 3')).toBe(expected);
-  }
-  expect(await db.counter('a')).toBe(4);
-  expect([
-    await warningsOf(onDrizzle(), 100),
-    await warningsOf(inbox(drizzle(sql), nothing, SHARED), 100),
-  ]).toEqual([0, 1]);
+test('Postgres.js 3 is refused under Drizzle and in an adapter, also inside a function', async () => {
+  const { db, client, onAdapter } = await withPostgresJs('postgres-3');
+  const refused = { code: 'INBOX_DRIVER', remedy: expect.stringContaining('version 4') as string };
+  expect(() => inbox(client, nothing)).toThrow(expect.objectContaining(refused));
+  await expect(runPipeline({ handle: onAdapter() }, [])).rejects.toMatchObject(refused);
+  await expect((onAdapter() as HandlerParts).diagnose?.({} as never)).rejects.toMatchObject(refused);
+  const hidden = onAdapter();
+  await expect(
+    runPipeline({ handle: (event, ctx) => hidden(event, ctx) }, [{ key: 'a' }]),
+  ).rejects.toMatchObject(refused);
+  expect(await db.counter('a')).toBe(0);
+});
+
+test('Postgres.js 4 is accepted, and warned of only if its transactions are unused', async () => {
+  const { db, client, onAdapter } = await withPostgresJs('postgres');
+  const onDrizzle = (): Handle => inbox(client, (tx) => tx['execute']?.(ADD));
+  for (const handle of [onDrizzle(), onAdapter()]) await handle(outboxEvent(randomUUID()), context());
+  expect(await db.counter('a')).toBe(2);
+  expect([await warningsOf(onDrizzle(), 100), await warningsOf(inbox(client, nothing, SHARED), 100)]).toEqual(
+    [0, 1],
+  );
 });

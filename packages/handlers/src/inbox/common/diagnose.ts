@@ -80,7 +80,7 @@ const INBOX_CHECKS: readonly Check<InboxFacts>[] = [
     },
   },
   {
-    /** Warns if the client uses Postgres.js 3, or lacks a member that one of the inbox's protections needs. */
+    /** Warns if the client lacks a member that one of the inbox's protections needs. */
     check: 'inbox-driver',
     why: 'Through such a client, a fault can commit an effect in part, or without the record of its event.',
     judge: ({ hazards = [] }: InboxFacts): Verdict | null =>

@@ -1,8 +1,8 @@
 import { warning, type Hazard, type Logger } from '@strandline/core';
 import { within } from '@strandline/core/timing';
 import type { Library } from './libraries/orm.js';
-import { ignore, type Database, type InboxConnection, type InboxRecords } from '../common/database.js';
-import { configError } from '../common/errors.js';
+import { type Database, type InboxConnection, type InboxRecords } from '../common/database.js';
+import { configError, InboxError, postgresJs3Error } from '../common/errors.js';
 import type { Listen } from '../common/listeners.js';
 import type { ValidOptions } from '../common/options.js';
 import type { OrmAddress } from './address.js';
@@ -43,17 +43,22 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     this.#transactions = new OrmTransactions(library);
     this.listen = library.listen;
     this.#note(library.hazard);
-    this.#checkDriver(library.outside);
+    checkDriver(library.outside);
   }
 
   get hazards(): readonly Hazard[] {
     return [...this.#hazards.values()];
   }
 
-  /** Never rejects: the database may be away, or the client not yet initialized. The first event then repeats the trial. */
+  /**
+   * The database may be away, or the client not yet initialized. The first event then repeats the trial.
+   * @throws only `INBOX_DRIVER`
+   */
   async start(request: { readonly log: Logger }): Promise<void> {
     if (this.#library.mayWriteAtCommit === true && !this.#isTried)
-      await within(TRIAL_WAIT, this.#dialect()).catch(ignore);
+      await within(TRIAL_WAIT, this.#dialect()).catch((error: unknown) => {
+        if (error instanceof InboxError && error.code === 'INBOX_DRIVER') throw error;
+      });
     this.warn(request);
   }
 
@@ -127,19 +132,10 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     if (hazard) this.#hazards.set(hazard.problem, hazard);
   }
 
-  #checkDriver(clientOrTx: unknown): void {
-    const known = recognize(clientOrTx);
-    try {
-      this.#note(known?.orm.hazardOf?.(known.tx));
-    } catch {
-      // An adapter's proxy may refuse unknown members.
-    }
-  }
-
   /** Also tries the adapter. One whose statements miss its transaction would commit records without their effects. */
   #dialect(): Promise<OrmDialect> {
     return this.#transactions.within(async (sql, trial) => {
-      this.#checkDriver(trial.tx);
+      checkDriver(trial.tx);
       const [[version = ''] = []] = await sql('SELECT version() AS version');
       if (version === '') throw configError("The adapter's runSql() did not return the rows of a SELECT.");
       const isPostgres = version.startsWith('PostgreSQL');
@@ -155,4 +151,16 @@ export class OrmDatabase<Tx> implements Database<Tx> {
       return dialect;
     });
   }
+}
+
+/** @throws `INBOX_DRIVER` */
+function checkDriver(clientOrTx: unknown): void {
+  const known = recognize(clientOrTx);
+  try {
+    if (known?.orm.isPostgresJs3?.(known.tx) !== true) return;
+  } catch {
+    // An adapter's proxy may refuse unknown members.
+    return;
+  }
+  throw postgresJs3Error();
 }

@@ -39,9 +39,9 @@ export const DRIZZLE: Orm<Drizzle> = {
   },
   watchUse: ({ session: { client } = {} }) =>
     typeof client === 'function' ? watchCalls(client, ['unsafe', 'savepoint']) : watchSocket(client),
-  hazardOf({ $client, session }) {
+  isPostgresJs3({ $client, session }) {
     const sql = fieldsOf($client ?? session?.client);
-    return POSTGRES_JS.isTransaction(sql) ? (POSTGRES_JS.hazardOf?.(sql as never) ?? null) : null;
+    return POSTGRES_JS.isTransaction(sql) && POSTGRES_JS.isPostgresJs3?.(sql as never) === true;
   },
 };
 

@@ -41,8 +41,8 @@ export interface Orm<Tx = Fields> {
   seal?(tx: Tx): () => void;
   /** Whether the callback of an adapter must last as long as an effect whose connection was ended. */
   readonly keepsCallback?: true;
-  /** What endangers the effects of this transaction or client. */
-  hazardOf?(tx: Tx): Hazard | null;
+  /** Whether this transaction or client uses the driver that the inbox refuses. */
+  isPostgresJs3?(tx: Tx): boolean;
 }
 
 /** An adapter, with what the inbox knows beyond that of a client that it recognizes. */
@@ -66,7 +66,7 @@ export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
    *
    * - `release`: by the ORM's rollback, after which `tx` or its fence refuses statements.
    * - `disconnect`: by ending it on the server, because the library would still send them.
-   * - Neither: only when the effect has ended. Postgres.js 3, for one, would send them on a new connection.
+   * - Neither: only when the effect has ended. An unknown library might send them on a new connection.
    */
   readonly atTimeout?: 'release' | 'disconnect' | undefined;
   /** Returns a view of `tx` that calls `check` before each statement, if `tx` itself stays usable after its end. */

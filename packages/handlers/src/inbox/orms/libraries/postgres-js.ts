@@ -1,12 +1,6 @@
 import { offers } from '../../common/members.js';
 import type { Orm } from './orm.js';
 
-const VERSION_3 = {
-  problem:
-    "The inbox's client uses Postgres.js 3, which can apply an effect twice, or end the process, if it loses the connection of a transaction",
-  remedy: 'Upgrade the package postgres to version 4, or use the driver pg.',
-};
-
 /** It has no `watchUse`, because its transaction is a tag function, whose calls cannot be observed. */
 export const POSTGRES_JS: Orm<{ unsafe(text: string): object }> = {
   package: 'postgres',
@@ -16,5 +10,5 @@ export const POSTGRES_JS: Orm<{ unsafe(text: string): object }> = {
   },
   isTransaction: (tx) => typeof tx === 'function' && offers(tx, 'typed', 'unsafe'),
   // A query is not sent until it is awaited.
-  hazardOf: (sql) => ('canceller' in sql.unsafe('') ? VERSION_3 : null),
+  isPostgresJs3: (sql) => 'canceller' in sql.unsafe(''),
 };
