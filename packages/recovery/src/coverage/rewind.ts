@@ -21,8 +21,8 @@ export async function checkRewind(
   if (![position, reached].every(isLogPosition)) return;
   const timeline = await Timeline.read(request, state);
   const precedes = (other: Position): boolean => timeline.compare(position, other) < 0;
-  const last = timeline.steps.at(-1);
-  if (last?.generation !== 0 || !precedes(last.end)) return;
+  const [first, last] = [timeline.steps[0], timeline.steps.at(-1)];
+  if (first === undefined || last?.generation !== 0 || !precedes(last.end)) return;
   // The history can be ahead of the checkpoint. A start checks that part of the log, and repeats it anyway.
   if (!(await isDiscarded(request.source, request.opening, checkpoint)) && !precedes(reached)) return;
   const refusal = (problem: string): Error =>
@@ -34,6 +34,11 @@ export async function checkRewind(
     );
   if (await isUnchecked(timeline, { step: null, after: position, through: last.end }))
     throw refusal("a change of server, and the present server's log may omit events of the former one");
+  // The note of a repair outlasts its span, but does not say where in the expired part it was.
+  const plans = new Set(timeline.steps.map(({ span }) => planOf(span)));
+  const hasExpiredRepair = timeline.notes.gaps.values().some(({ plan }) => plan !== null && !plans.has(plan));
+  if (hasExpiredRepair && first.generation === 0 && precedes(first.start))
+    throw refusal('the start of the history, and so perhaps before a repair whose rows the log may lack');
   for (const step of timeline.steps) {
     // The rows of a first start have no note of a gap. They precede the whole log that the pipeline has read.
     const isRepair =

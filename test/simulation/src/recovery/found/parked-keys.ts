@@ -536,7 +536,11 @@ export const parkedKeys: readonly Found[] = [
           { at: 3170, kind: 'failover', down: 0, lag: 390 },
           { at: 4737, kind: 'crash', down: 0 },
         ],
-        commands: [{ at: 4470, kind: 'offset back' }],
+        // Only a process without a history makes such a move.
+        commands: [
+          { at: 4100, kind: 'switch history' },
+          { at: 4470, kind: 'offset back' },
+        ],
       },
     ),
   },
