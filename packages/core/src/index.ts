@@ -199,10 +199,14 @@ export type {
   ServerLoad,
 } from './ports/source/outbox-pruner.js';
 export type {
+  Boundaries,
+  Boundary,
   OrderedRows,
+  OrderValues,
   OutboxReader,
   RowReference,
-  RowSuccession,
+  SnapshotTable,
+  TableOrder,
   ScannedRows,
   TableSize,
 } from './ports/source/outbox-reader.js';

@@ -208,7 +208,7 @@ export class MysqlSource implements Source {
     const refusal = (refused: Error): Error => queryError(refused, names.join(', '));
     const open = (connector: Connector): Promise<OutboxReader> =>
       SqlOutboxReader.open({
-        connect: (avoided) => connectOutbox(connector, this.#config, avoided, request.log),
+        connect: (boundaries) => connectOutbox(connector, this.#config, boundaries, request.log),
         explain: (error) => withAccount(explain(error, connector, refusal), connector),
         signal: request.signal,
       });

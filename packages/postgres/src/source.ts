@@ -203,7 +203,7 @@ export class PostgresSource implements Source {
     if (names.length === 0) return null;
     return this.#asObserver(open, (request) =>
       SqlOutboxReader.open({
-        connect: (avoided, givesWay) => connectOutbox({ ...request, givesWay }, avoided),
+        connect: (boundaries, givesWay) => connectOutbox({ ...request, givesWay }, boundaries),
         explain: (error) => {
           if (error instanceof StrandlineError || !(error instanceof Error)) return error;
           if (isTransient(error)) return statementError(error, request.connector.target);
@@ -321,7 +321,7 @@ export class PostgresSource implements Source {
       const renumbered = start.offset !== null && isRenumbered(from.identity, session.identity);
       // A completed range that ends in a table of a snapshot would never end if that table were dropped.
       const rewinds = renumbered || (unfinished !== null && session.outboxes !== null);
-      const snapshot = unfinished && snapshotPhase(request, rewinds ? rewound(unfinished) : unfinished);
+      const snapshot = unfinished && snapshotPhase(request, rewinds ? rewound(unfinished) : unfinished, open);
       await snapshot?.prepare(continuity.session, start.exportedSnapshot, open.signal);
       await start.release();
       const release = new LogRelease(request, confirmed);
@@ -400,7 +400,7 @@ export class PostgresSource implements Source {
   }
 }
 
-function snapshotPhase(request: SessionRequest, offset: Offset): SnapshotPhase | null {
+function snapshotPhase(request: SessionRequest, offset: Offset, open: OpenRequest): SnapshotPhase | null {
   const identity = snapshotIdentityOf(offset);
-  return identity && new SnapshotPhase(request, offset, identity);
+  return identity && new SnapshotPhase(request, offset, identity, open.checkOrder);
 }

@@ -1,4 +1,5 @@
 import {
+  databaseOf,
   StrandlineError,
   type IdListStore,
   type Offset,
@@ -7,6 +8,7 @@ import {
   type SourceStream,
 } from '@strandline/core';
 import {
+  decodeProgress,
   Tasks,
   type Background,
   type BackgroundWork,
@@ -21,12 +23,14 @@ import {
   type Session,
 } from '@strandline/delivery';
 import { FirstStart } from './first-start/first-start.js';
+import { checkSnapshotOrder } from './first-start/snapshot-order.js';
+import { watchBoundaries } from './history/boundaries.js';
 import { removeSetup } from './ledger/starting-line.js';
 import { Erasures } from './history/erasures.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
-import { LAST_REPAIR, type RepairRecord } from './ledger/records.js';
+import { LAST_REPAIR, ORDER_ACCEPTED, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
 import { release } from './replay/reading/unfinished.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
@@ -106,6 +110,7 @@ export class OwnerRecovery implements RunnerRecovery {
     return openStream(this.#runner.config, {
       ...request,
       repairOnly: this.#repairOnly,
+      checkOrder: (tables) => checkSnapshotOrder(tables, this.#lists, request.pipeline),
       load: async () => {
         const offset = await request.load();
         this.#firstStart.loaded(progress());
@@ -175,6 +180,8 @@ export class OwnerRecovery implements RunnerRecovery {
       this.#lastRepair = ledger.get(LAST_REPAIR);
       // The pipeline has a checkpoint now, so the starting line is no longer needed.
       await removeSetup(lists, ledger, config.name);
+      if (ledger.has(ORDER_ACCEPTED) && decodeProgress(offset).at.kind !== 'snapshot')
+        await ledger.list(ORDER_ACCEPTED).remove();
     }
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);
@@ -193,10 +200,14 @@ export class OwnerRecovery implements RunnerRecovery {
 
   workBeside(session: Session): readonly BackgroundWork[] {
     const [{ config, log }, history, start] = [this.#runner, this.#history, this.#start];
-    const { name: pipeline, prune } = config;
+    const [{ name: pipeline, prune, source }, lists] = [config, this.#lists];
     this.#pruning = prune ? new Pruning({ ...config, pipeline, config: prune, log }) : null;
     const work: (BackgroundWork | null | undefined)[] = [
       this.#pruning?.run,
+      history &&
+        lists &&
+        databaseOf(source) &&
+        ((signal) => watchBoundaries(source.given, lists, { pipeline, signal, log })),
       start && ((signal) => start.follow(session, signal)),
       history &&
         ((signal) => new Expiry({ config, stream: session.stream, log }, history.owned, signal).run()),

@@ -62,16 +62,21 @@ export { deleteRows, refusalOf, type Refusal, type RowDeletion } from './prune/r
 export { findErasure, type ErasableTable, type RowVersions, type VersionedRow } from './prune/row-erasure.js';
 export { SqlPruner, type PrunableRows, type PrunableTable, type ScannedRow } from './prune/sql-pruner.js';
 export { IdSet, type Ids } from './snapshot/id-set.js';
-export { readSnapshotTable, type SnapshotQueries, type SnapshotTableRequest } from './snapshot/read-table.js';
+export {
+  readSnapshotTable,
+  snapshotTable,
+  type SnapshotQueries,
+  type SnapshotTableRequest,
+} from './snapshot/read-table.js';
 export { SnapshotOrder } from './snapshot/snapshot-order.js';
 export {
   parseSnapshotPosition,
-  rowValues,
   SNAPSHOT_START,
   snapshotPosition,
   unreadTables,
   type SnapshotPosition,
 } from './snapshot/snapshot-position.js';
+export { SnapshotSort, type SortColumn } from './snapshot/snapshot-sort.js';
 export { HighestIds } from './stream/highest-ids.js';
 export { asOperation } from './stream/operation.js';
 export { sourceOnDemand } from './stream/on-demand.js';
@@ -88,11 +93,17 @@ export {
   type KnownOrder,
   type OrderCandidate,
 } from './table/known-order.js';
-export { orderedRows, rowDates, tableSize, tableStamp, type OrderedTable } from './table/order-columns.js';
-export { orderProblem, type SortedRow } from './table/order-problem.js';
+export {
+  boundaryOf,
+  orderedRows,
+  rowDates,
+  sortTerm,
+  tableSize,
+  tableStamp,
+  type OrderedTable,
+} from './table/order-columns.js';
 export {
   SqlOutboxReader,
-  type Avoided,
   type ConnectedOutbox,
   type KeepsRow,
   type OutboxSession,

@@ -30,12 +30,16 @@ function tableOf(table: string, mark: number, horizon: bigint | null): TableQuer
     stamps: () => Promise.resolve([{ table } as TableStamp]),
     orderValues: (asked) =>
       Promise.resolve([
-        { table, columns: [], rows: new Map(own(asked).map((id) => [id, { n: BigInt(mark) }])) },
+        {
+          table,
+          columns: ['n'],
+          counter: 'n',
+          rows: new Map(own(asked).map((id) => [id, [String(mark)]])),
+          rankedBy: 'n',
+          ranks: new Map(own(asked).map((id) => [id, BigInt(mark)])),
+        },
       ]),
-    orderProblem: (rows) =>
-      Promise.resolve(
-        rows.some(({ id, previous }) => id < (previous ?? '')) ? `${table} is unordered` : null,
-      ),
+    boundaries: () => Promise.resolve(new Map([[table, { counter: 'n', upTo: BigInt(mark) }]])),
   };
 }
 
@@ -69,8 +73,12 @@ describe('several tables as one', () => {
     expect(await session.tally(ids, 7n)).toEqual({ rows: 2, sum: 30n });
     expect(Object.fromEntries(await session.dates(ids))).toEqual({ 'a:1': 10, 'b:1': 20 });
     expect((await session.orderValues(ids)).flatMap(({ rows }) => [...rows])).toEqual([
-      ['a:1', { n: 10n }],
-      ['b:1', { n: 20n }],
+      ['a:1', ['10']],
+      ['b:1', ['20']],
+    ]);
+    expect([...(await session.boundaries(new Map()))]).toMatchObject([
+      ['a', { upTo: 10n }],
+      ['b', { upTo: 20n }],
     ]);
     expect(await session.stamps()).toMatchObject([{ table: 'a' }, { table: 'b' }]);
     expect(await session.sizes()).toMatchObject([{ table: 'a' }, { table: 'b' }]);
@@ -79,13 +87,5 @@ describe('several tables as one', () => {
   it('the horizon is the oldest one, and there is none unless every table has one', async () => {
     expect(await combined().horizon()).toMatchObject({ horizon: 7n });
     expect(await combined(null).horizon()).toBeNull();
-  });
-
-  it("a key's order is known only within one table, which must vouch for it", async () => {
-    const session = combined();
-    const first = { id: 'a:1', previous: null };
-    expect(await session.orderProblem([first, { id: 'a:2', previous: 'a:1' }])).toBeNull();
-    expect(await session.orderProblem([first, { id: 'b:2', previous: 'a:1' }])).toMatch(/different tables/);
-    expect(await session.orderProblem([first, { id: 'b:1', previous: 'b:2' }])).toBe('b is unordered');
   });
 });

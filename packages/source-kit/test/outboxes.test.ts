@@ -93,6 +93,7 @@ it('an id is looked up in its own table, whatever colons it has', async () => {
     hasRowsWithoutId: () => expect.unreachable(),
     scan: () => expect.unreachable(),
     orderValues: () => expect.unreachable(),
+    boundaries: () => expect.unreachable(),
     sizes: () => expect.unreachable(),
     stamps: () => expect.unreachable(),
     dates: () => expect.unreachable(),

@@ -145,7 +145,6 @@ export type {
   RowKey,
   RowReference,
   RowScan,
-  RowSuccession,
   ScannedRows,
   ServerLoad,
   StartDiagnosis,

@@ -35,6 +35,7 @@ const selection = {
   as: z.string().max(50).optional(),
   restart: z.boolean().optional(),
   allowIncomplete: z.boolean().optional(),
+  acceptOrder: z.boolean().optional(),
   fromTable: z.boolean().optional(),
   dryRun: z.boolean().optional(),
   plan: z

@@ -31,6 +31,7 @@ interface SetupFlags extends PipelineFlags {
   readonly reset?: true;
   readonly newEnvironment?: true;
   readonly newConsumer?: true;
+  readonly acceptOrder?: true;
   readonly start?: 'now' | 'snapshot';
   readonly yes?: true;
 }
@@ -55,6 +56,9 @@ table. It discards nothing, and moves no line. Do not use it if production has m
 
 --new-consumer answers a first start that has found another pipeline on the outbox, which is not in this config. Do not use it
 if that pipeline was renamed.
+
+--accept-order answers a first start or a start snapshot that has found two rows of one key without a known order. They are
+then delivered in the order that it has named. It moves no line, and does not apply to later repairs or rebuilds.
 
 --start snapshot makes the first start deliver the existing rows too, such as seed events. A pipeline that has run ignores it.
 
@@ -87,6 +91,11 @@ export function addSetup(program: Command, runner: CommandRunner): void {
     )
     .addOption(
       new Option('--new-consumer', 'confirm that the pipeline is not another one under a new name').conflicts(
+        'sql',
+      ),
+    )
+    .addOption(
+      new Option('--accept-order', 'accept the order of the rows with which the pipeline begins').conflicts(
         'sql',
       ),
     )

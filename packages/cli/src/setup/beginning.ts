@@ -9,7 +9,10 @@ import type { SetupOptions } from './report.js';
 import { doubtOf, judgeFirstStart, unlessUnreachable } from './start-checks.js';
 
 /** What the operator has said. `newEnvironment`: this database has replaced no other. */
-export type Answers = Omit<SetupOptions, 'url'> & { readonly newEnvironment?: boolean | undefined };
+export type Answers = Omit<SetupOptions, 'url'> & {
+  readonly newEnvironment?: boolean | undefined;
+  readonly acceptOrder?: boolean | undefined;
+};
 
 /** That of `Setup`, after its statements. The refusals and the notes are added to. */
 interface SetupState {
@@ -70,6 +73,7 @@ export class Beginning {
           wasReset: wasReset.has(one),
           isNew: answers.newEnvironment === true,
           isConsumer,
+          acceptsOrder: answers.acceptOrder === true,
           isSnapshot,
         };
         await this.#drawLine(one, choice, request);

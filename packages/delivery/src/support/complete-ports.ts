@@ -31,7 +31,6 @@ const SOURCE = { needsFinalRelease: no, diagnose: empty };
 const OUTBOX = {
   remap: empty,
   hasRowsWithoutId: no,
-  orderProblem: none,
   orderValues: empty,
   hiddenTables: none,
 };

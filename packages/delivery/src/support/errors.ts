@@ -67,6 +67,8 @@ export type PipelineErrorCode =
   | 'PIPELINE_WAITERS'
   /** The pipeline in `startFrom` has no history or another mapping, or the range lacks events. Follow the message. */
   | 'PIPELINE_START_FROM'
+  /** Two existing rows of one key have no known order. Set `outbox.snapshotOrder`, or accept their order as the message says. */
+  | 'PIPELINE_ORDER_UNKNOWN'
   /** The bookmark name is invalid or taken. Choose another name, or delete the existing bookmark. */
   | 'PIPELINE_BOOKMARK'
   /**

@@ -43,7 +43,7 @@ describe('a minimal adapter', () => {
     const source = completeSource({ ...minimal, outbox: () => Promise.resolve({} as OutboxReader) });
     const outbox = (await source.outbox(request)) ?? expect.fail();
     expect([await outbox.remap([]), await outbox.orderValues(['1'])]).toEqual([[], []]);
-    expect([await outbox.orderProblem([]), await outbox.hiddenTables()]).toEqual([null, null]);
+    expect(await outbox.hiddenTables()).toBeNull();
     expect(await outbox.hasRowsWithoutId()).toBe(false);
     expect(['sizes', 'avoid'].filter((name) => name in outbox)).toEqual([]);
   });

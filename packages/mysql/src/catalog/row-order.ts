@@ -1,5 +1,12 @@
-import { knownOrder, type KnownOrder, type OrderCandidate } from '@strandline/source-kit';
+import type { Boundaries, Boundary } from '@strandline/core';
+import { boundaryOf, knownOrder, type KnownOrder, type OrderCandidate } from '@strandline/source-kit';
+import { quoteName, quoteTable, type MysqlClient } from '@strandline/sql';
+import { queryRows } from '../connection/connection.js';
+import { readIndexes } from './definitions.js';
 import type { MappedTable, TableFacts } from './table.js';
+
+/** The standard outbox counts its inserts from here. A migration numbers the existing rows from 1. */
+const FIRST_INSERT = 1_000_000_000_000n;
 
 export function orderOf({ table, outbox }: MappedTable): KnownOrder {
   return knownOrder(outbox, { columns: candidatesOf(table), uniqueKeys: table.uniqueKeys });
@@ -10,5 +17,26 @@ export function candidatesOf({ columns, counter }: TableFacts): OrderCandidate[]
     if (name === counter) return { name, kind: 'counter' };
     if (/^(tiny|small|medium|big)?int\b/.test(type)) return { name, kind: 'integer' };
     return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
+  });
+}
+
+/** `OutboxReader.boundaries` for one table. */
+export function readBoundary(
+  sql: MysqlClient,
+  mapped: MappedTable,
+  recorded: Boundaries,
+): Promise<Boundary | null> {
+  const { table, outbox } = mapped;
+  return boundaryOf({ table: table.label, known: orderOf(mapped) }, recorded, async (counter) => {
+    if (counter.toLowerCase() === outbox.id.toLowerCase()) return 0n;
+    const indexes = (await readIndexes(sql, [table])).flat();
+    if (indexes.some(({ name, columns }) => name === 'PRIMARY' && columns.includes(counter))) return 0n;
+    const column = quoteName(counter);
+    const where = `${column} between 1 and ${String(FIRST_INSERT - 1n)}`;
+    const [row] = await queryRows(
+      sql,
+      `select max(${column}) as highest from ${quoteTable(table)} where ${where}`,
+    );
+    return BigInt(row?.['highest'] ?? 0);
   });
 }

@@ -97,7 +97,7 @@ export type MysqlErrorCode =
    * `'earliest'`.
    */
   | 'MYSQL_XA_PREPARED'
-  /** The start snapshot has no usable sort order. Set `outbox.snapshotOrder` to columns that are never NULL, and add a primary key. */
+  /** The start snapshot cannot sort the table, or began in another order. Correct `outbox.snapshotOrder`, or add a primary key. */
   | 'MYSQL_SNAPSHOT_ORDER'
   /** `outbox.snapshotWhere` is not a valid condition. Write only the SQL that would follow `WHERE`, with strings in single quotes. */
   | 'MYSQL_SNAPSHOT_FILTER'

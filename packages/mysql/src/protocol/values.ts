@@ -74,12 +74,6 @@ export function isBinary(type: string): boolean {
   return BINARIES.includes(base) || BYTES.includes(base);
 }
 
-/** Types whose natural order comes close to the order of insertion. */
-export function isSerial(type: string): boolean {
-  const base = baseType(type);
-  return INTEGERS.includes(base) && base !== 'decimal';
-}
-
 /** Throws for a type that is not known. */
 export function codecOf(column: ColumnType, charsets: Charsets): Codec {
   // MariaDB's JSON is text in the column's charset.

@@ -1,4 +1,4 @@
-import type { Offset, Position, SourceBatch } from '@strandline/core';
+import type { Offset, OpenRequest, Position, SourceBatch } from '@strandline/core';
 import { quoteTable, type MysqlClient } from '@strandline/sql';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { isDropped } from '../catalog/outboxes.js';
@@ -23,6 +23,7 @@ interface SnapshotPhaseRequest {
   /** The log delivers every transaction that commits from this position on. */
   readonly from: LogPosition;
   readonly streamed: Ids;
+  readonly checkOrder: OpenRequest['checkOrder'];
 }
 
 /** Delivers the rows that existed at the start, before the pipeline streams from the log. */
@@ -37,7 +38,7 @@ export class SnapshotPhase {
 
   /** Yields the remaining rows, then the position at which the log continues. */
   async *read(): AsyncGenerator<SourceBatch> {
-    const { live, sql, tables, offset, from, streamed } = this.#request;
+    const { live, sql, tables, offset, from, streamed, checkOrder } = this.#request;
     const { config, connector, log } = live;
     const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const shared = {
@@ -48,19 +49,21 @@ export class SnapshotPhase {
       streamed,
     };
     try {
+      const readers: SnapshotReader[] = [];
       for (const table of unreadTables(tables, offset.watermark)) {
         try {
           // The first query takes a metadata lock, which keeps DDL out until the snapshot ends. Before that, an online
           // schema change may have swapped in a table whose rows the snapshot does not see.
           await queries.bytes(`select 1 from ${quoteTable(table.table)} limit 0`);
           await withSession(connector, (catalog) => checkUnchanged(catalog, table.table));
-          const reader = new SnapshotReader({ ...table, ...shared, orderColumns: table.order });
-          for await (const events of reader.read()) yield { events, passed: null };
+          readers.push(new SnapshotReader({ ...table, ...shared, orderColumns: table.order }));
         } catch (error) {
           if (table.table === live.table || !isDropped(error)) throw error;
           log.warn({ table: table.table.label }, 'an outbox table was dropped before the snapshot read it');
         }
       }
+      await checkOrder?.(readers.map((reader) => reader.table(sql)));
+      for (const reader of readers) for await (const events of reader.read()) yield { events, passed: null };
       await sql.run('commit');
       yield { events: [], passed: formatPosition(from) };
     } finally {

@@ -1,23 +1,26 @@
-import { rowBytes, type Position } from '@strandline/core';
+import { rowBytes, type OrderValues, type Position, type SnapshotTable } from '@strandline/core';
 import {
   hasIdPath,
   PageMeter,
   readSnapshotTable,
-  rowValues,
   snapshotFilter,
+  SnapshotSort,
+  snapshotTable,
   type Ids,
   type OutboxTable,
   type SnapshotQueries,
   type SnapshotTableRequest,
+  type SortColumn,
 } from '@strandline/source-kit';
 import { quoteName, quoteTable, type MysqlClient } from '@strandline/sql';
 import { readIndexes } from '../catalog/definitions.js';
+import { orderOf, readBoundary } from '../catalog/row-order.js';
 import { MysqlSourceError } from '../config/errors.js';
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
 import type { LongQueries } from '../connection/long-queries.js';
 import { RowMapper } from '../protocol/row-mapper.js';
 import type { TableFacts } from '../catalog/table.js';
-import { codecOf, isSerial, type Codec } from '../protocol/values.js';
+import { codecOf, type Codec } from '../protocol/values.js';
 
 /** The rows in the first query, and the most rows in any query. */
 const LIMIT = { first: 64, most: 1_000 };
@@ -36,14 +39,13 @@ interface SnapshotRequest extends SnapshotTableRequest {
 type Cells = readonly (Buffer | null)[];
 
 /** A column that orders the rows. */
-interface OrderColumn {
-  readonly sqlName: string;
+interface OrderColumn extends SortColumn {
   readonly codec: Codec;
-  readonly literal: (text: string) => string;
 }
 
 /** Reads the rows of an open snapshot in the configured order, page by page. */
 export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
+  readonly sort: SnapshotSort;
   readonly #request: SnapshotRequest;
   readonly #mapper: RowMapper;
   readonly #order: readonly OrderColumn[];
@@ -55,6 +57,14 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
     this.#mapper = new RowMapper(outbox, table.label, table.columns, nullKey, table.charsets);
     this.#order = orderColumns.map((name) => orderColumn(table, name));
     this.#indexes = [...this.#mapper.mapped.keys()];
+    this.sort = new SnapshotSort(outbox, orderOf(request), this.#order, orderError);
+  }
+
+  /** @param sql the snapshot's session */
+  table(sql: MysqlClient): SnapshotTable {
+    return snapshotTable(this.#request.table.label, this, (recorded) =>
+      readBoundary(sql, this.#request, recorded),
+    );
   }
 
   read(): AsyncGenerator<readonly MysqlEvent[]> {
@@ -66,9 +76,9 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
    * The next query repeats the rows that did not fit into the page.
    */
   async *pages(): AsyncGenerator<readonly Cells[]> {
-    const { outbox, queries, after } = this.#request;
+    const { queries, after } = this.#request;
     const meter = new PageMeter(LIMIT.first);
-    for (let last = rowValues(outbox, after), hasMore = true; hasMore;) {
+    for (let last = this.sort.valuesOf(after), hasMore = true; hasMore;) {
       const limit = meter.begin(LIMIT.most);
       const rows: Cells[] = [];
       let count = 0;
@@ -82,22 +92,16 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
     }
   }
 
-  async nearest(values: readonly string[], comparison: '>=' | '<='): Promise<Cells | undefined> {
-    const { outbox, queries, after } = this.#request;
-    const where = this.#where(rowValues(outbox, after), this.#compared(values, comparison));
+  async nearest(values: OrderValues, comparison: '>=' | '<='): Promise<Cells | undefined> {
+    const { queries, after } = this.#request;
+    const where = this.#where(this.sort.valuesOf(after), this.sort.compared(values, comparison));
     return (await queries.bytes(this.#select(where, comparison === '<=' ? ' desc' : '', 1)))[0];
   }
 
-  orderValues(cells: Cells): string[] {
+  orderValues(cells: Cells): OrderValues {
     return this.#order.map(({ codec }, index) => {
-      const bytes = cells[index];
-      if (bytes !== null && bytes !== undefined) return codec.fromQuery(bytes);
-      const { table, orderColumns } = this.#request;
-      throw new MysqlSourceError(
-        'MYSQL_SNAPSHOT_ORDER',
-        `A row of ${table.label} has NULL in a column that orders the snapshot (${orderColumns.join(', ')}).`,
-        'Set outbox.snapshotOrder to columns that are never NULL.',
-      );
+      const bytes = cells[index] ?? null;
+      return bytes && codec.fromQuery(bytes);
     });
   }
 
@@ -127,37 +131,16 @@ export class SnapshotReader implements SnapshotQueries<Cells, MysqlEvent> {
   }
 
   /** The rows after `read` that pass the filter and meet the condition. */
-  #where(read: readonly string[] | null, condition: string | null = null): string {
-    const unread = read === null ? null : this.#compared(read, '>');
+  #where(read: OrderValues | null, condition: string | null = null): string {
+    const unread = read === null ? null : this.sort.compared(read, '>');
     const terms = [snapshotFilter(this.#request.outbox), condition, unread].filter((term) => term !== null);
     return terms.length === 0 ? '' : ` where ${terms.join(' and ')}`;
-  }
-
-  /**
-   * The condition for rows after or before a row. The servers use no index for (a, b) > (x, y), so the comparison is
-   * expanded, and the first column is also compared alone.
-   */
-  #compared(row: readonly string[], comparison: '>' | '>=' | '<='): string {
-    const strict = comparison === '<=' ? '<' : '>';
-    const alternatives = this.#order.map((_, index) => {
-      const equal = this.#order.slice(0, index).map((column, i) => this.#term(column, '=', row[i]));
-      const last = index === this.#order.length - 1 ? comparison : strict;
-      return [...equal, this.#term(this.#order[index], last, row[index])].join(' and ');
-    });
-    const first = this.#term(this.#order[0], strict === '>' ? '>=' : '<=', row[0]);
-    return alternatives.length === 1
-      ? (alternatives[0] ?? '')
-      : `${first} and (${alternatives.map((text) => `(${text})`).join(' or ')})`;
-  }
-
-  #term(column: OrderColumn | undefined, comparison: string, value: string | undefined): string {
-    return `${column?.sqlName ?? ''} ${comparison} ${column?.literal(value ?? '') ?? ''}`;
   }
 }
 
 /**
  * The columns that order the snapshot. If they are not unique, the id is appended, and then the primary key if the id
- * has no unique index. Throws `MYSQL_SNAPSHOT_ORDER` if there is no sensible default, or no unique order.
+ * has no unique index. Throws `MYSQL_SNAPSHOT_ORDER` if there is no unique order.
  */
 export async function snapshotOrder(
   sql: MysqlClient,
@@ -167,15 +150,9 @@ export async function snapshotOrder(
   const spelled = (name: string): string =>
     table.columns.find((column) => column.name.toLowerCase() === name.toLowerCase())?.name ?? name;
   const id = spelled(outbox.id);
-  const type = table.columns.find(({ name }) => name === id)?.type ?? '';
-  if (outbox.snapshotOrder === undefined && !isSerial(type)) {
-    throw new MysqlSourceError(
-      'MYSQL_SNAPSHOT_ORDER',
-      `The id ${outbox.id} of ${table.label} is of type ${type}, which does not sort in insertion order.`,
-      "Name the columns by which start: 'snapshot' orders the existing rows: outbox: { snapshotOrder: ['created_at'] }.",
-    );
-  }
-  const order = (outbox.snapshotOrder ?? []).map(spelled);
+  const { basis, columns: known, proposed } = orderOf({ table, outbox });
+  // A counter is never NULL here, and any column but the primary key after it would make each page sort the table.
+  const order = [...known, ...(basis === 'counter' ? [] : proposed)];
   const unique = (await readIndexes(sql, [table]))
     .flat()
     .filter((index) => index.isUnique && !index.isNullable && !index.hasPrefix);
@@ -190,8 +167,7 @@ export async function snapshotOrder(
 }
 
 function noUniqueOrder(table: TableFacts, order: readonly string[]): never {
-  throw new MysqlSourceError(
-    'MYSQL_SNAPSHOT_ORDER',
+  throw orderError(
     `The table ${table.label} has no primary key and no unique index within ` +
       `${order.join(', ')}, so the snapshot could skip rows that sort equally.`,
     'Make the id the primary key.',
@@ -209,11 +185,15 @@ function orderColumn(table: TableFacts, name: string): OrderColumn {
   }
   const codec = codecOf(column, table.charsets);
   if (codec.literal === null) {
-    throw new MysqlSourceError(
-      'MYSQL_SNAPSHOT_ORDER',
+    throw orderError(
       `The column ${column.name} of ${table.label} is of type ${column.type}, which cannot order a snapshot.`,
       'Set outbox.snapshotOrder to numeric, date or short text columns.',
     );
   }
-  return { sqlName: quoteName(column.name), codec, literal: codec.literal };
+  const isNullable = table.nullable.includes(column.name);
+  return { name: column.name, sqlName: quoteName(column.name), isNullable, codec, literal: codec.literal };
+}
+
+function orderError(problem: string, remedy: string): Error {
+  return new MysqlSourceError('MYSQL_SNAPSHOT_ORDER', problem, remedy);
 }

@@ -257,7 +257,15 @@ async function firstSnapshot(
       'first start of this pipeline; reading the existing rows',
     );
     const { sql } = sessions;
-    const snapshot = new SnapshotPhase({ live, sql, tables, offset, from, streamed: new Set() });
+    const snapshot = new SnapshotPhase({
+      live,
+      sql,
+      tables,
+      offset,
+      from,
+      streamed: new Set(),
+      checkOrder: open.checkOrder,
+    });
     return { offset, from, identity: extra, snapshot, connected: null };
   });
 }
@@ -288,7 +296,15 @@ async function resumeSnapshot(
     const hasSeveral = live.outboxes !== null || 'outboxes' in saved.identity;
     const offset = hasSeveral ? { ...claimed, completed: [] } : claimed;
     const { sql } = sessions;
-    const snapshot = new SnapshotPhase({ live, sql, tables, offset, from, streamed });
+    const snapshot = new SnapshotPhase({
+      live,
+      sql,
+      tables,
+      offset,
+      from,
+      streamed,
+      checkOrder: open.checkOrder,
+    });
     return { offset, from, identity: extra, snapshot, connected: null };
   });
 }

@@ -1,9 +1,8 @@
-import type { Logger } from '@strandline/core';
+import type { Boundaries, Logger } from '@strandline/core';
 import {
   CombinedSession,
   listTables,
   mappingsOf,
-  type Avoided,
   type ConnectedOutbox,
   type OutboxSession,
 } from '@strandline/source-kit';
@@ -24,7 +23,7 @@ import { MysqlOutboxSession } from './outbox-session.js';
 export async function connectOutbox(
   connector: Connector,
   config: MysqlConfig,
-  avoided: Avoided,
+  boundaries: Boundaries,
   log: Logger,
 ): Promise<ConnectedOutbox> {
   const sql = await connector.connect();
@@ -38,7 +37,7 @@ export async function connectOutbox(
     const tables = await findSourceTables(sql, config);
     const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const sessionOf = (mapped: MappedTable): OutboxSession =>
-      new MysqlOutboxSession({ sql, queries, facts, ...mapped }, config, avoided);
+      new MysqlOutboxSession({ sql, queries, facts, ...mapped }, config, boundaries);
     const untilVisible = async (signal: AbortSignal): Promise<void> => {
       await readVisibleEnd(sql, facts, { log, signal });
     };

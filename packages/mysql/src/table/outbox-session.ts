@@ -2,6 +2,7 @@ import {
   advise,
   rowBytes,
   strandline,
+  type Boundaries,
   type OrderedRows,
   type OutboxEvent,
   type Position,
@@ -13,19 +14,15 @@ import {
 import {
   filteredOut,
   hasIdPath,
-  insertionOrder,
   leaseRenewal,
   orderedRows,
-  orderProblem,
   rowDates,
+  sortTerm,
   tableSize,
   tableStamp,
-  type Avoided,
   type KeepsRow,
   type OrderedTable,
-  type OrderCandidate,
   type OutboxSession,
-  type SortedRow,
 } from '@strandline/source-kit';
 import {
   backquoteName,
@@ -39,8 +36,9 @@ import {
   type MysqlClient,
 } from '@strandline/sql';
 import { readEntries, readEntry } from '../catalog/definitions.js';
+import { candidatesOf, orderOf, readBoundary } from '../catalog/row-order.js';
 import type { ServerFacts } from '../catalog/server.js';
-import { checkUnchanged, type ColumnType, type MappedTable } from '../catalog/table.js';
+import { checkUnchanged, type MappedTable } from '../catalog/table.js';
 import type { MysqlConfig } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { queryRows } from '../connection/connection.js';
@@ -49,7 +47,7 @@ import type { LongQueries } from '../connection/long-queries.js';
 import type { TransactionContext } from '../position/event.js';
 import { formatPoint } from '../position/position.js';
 import { RowMapper, textOrNull, type MappedColumn } from '../protocol/row-mapper.js';
-import { idLiteral, isSearchable, isSerial } from '../protocol/values.js';
+import { idLiteral, isSearchable } from '../protocol/values.js';
 import { logEnd } from '../prune/log-end.js';
 
 type Cells = readonly (Buffer | null)[];
@@ -70,31 +68,27 @@ interface ConnectedTable extends MappedTable {
 export class MysqlOutboxSession implements OutboxSession {
   readonly table: string;
   readonly order: string;
-  readonly orderProblem: OutboxSession['orderProblem'];
   readonly #connected: ConnectedTable;
   readonly #mapper: RowMapper;
   readonly #id: MappedColumn;
   readonly #orderBy: string;
   readonly #ordered: OrderedTable;
 
-  constructor(connected: ConnectedTable, config: MysqlConfig, avoided?: Avoided) {
+  constructor(connected: ConnectedTable, config: MysqlConfig, boundaries?: Boundaries) {
     const { table, outbox } = connected;
     this.table = table.label;
     this.#connected = connected;
     this.#mapper = new RowMapper(outbox, table.label, table.columns, config.nullKey, table.charsets);
     this.#id = this.#mapper.id;
-    const counter = table.autoIncrementColumn;
-    this.#ordered = this.#describe(avoided?.get(table.label) ?? []);
-    const candidates = this.#ordered.columns.filter(({ name }) => !this.#ordered.avoided.includes(name));
-    const { columns, canTie } = insertionOrder(outbox, candidates);
+    this.#ordered = this.#describe();
+    const { basis, columns, proposed } = this.#ordered.known;
+    const boundary = boundaries?.get(table.label);
     const id = hasIdPath(outbox) ? (table.indexedId?.name ?? outbox.id) : outbox.id;
-    const order = [...new Set(canTie ? [...columns, id] : columns)];
-    if (canTie && (id !== counter || this.#ordered.avoided.includes(id))) {
-      const read = (ids: readonly string[]): Promise<Map<string, SortedRow>> => this.#sorted(columns, ids);
-      this.orderProblem = (rows) => orderProblem({ table: this.table, columns, read }, rows);
-    }
+    // The counter's index then gives the order.
+    const isCounted = basis === 'counter' && (boundary?.upTo ?? 0n) === 0n;
+    const order = isCounted ? columns : [...new Set([...columns, ...proposed, id])];
     this.order = order.join(', ');
-    this.#orderBy = order.map(quoteName).join(', ');
+    this.#orderBy = order.map((name) => sortTerm(name, quoteName(name), boundary)).join(', ');
   }
 
   async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {
@@ -129,6 +123,10 @@ export class MysqlOutboxSession implements OutboxSession {
 
   async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {
     return [await orderedRows(this.#ordered, ids)];
+  }
+
+  async boundaries(recorded: Boundaries): Promise<Boundaries> {
+    return new Map([[this.table, await readBoundary(this.#connected.sql, this.#connected, recorded)]]);
   }
 
   async sizes(): Promise<TableSize[]> {
@@ -179,17 +177,14 @@ export class MysqlOutboxSession implements OutboxSession {
     return formatPoint(facts.server, await logEnd(sql, facts));
   }
 
-  #describe(avoided: readonly string[]): OrderedTable {
+  #describe(): OrderedTable {
     const { sql, table, outbox } = this.#connected;
-    const { autoIncrementColumn: counter, indexedId } = table;
+    const { indexedId } = table;
     return {
       table: this.table,
       outbox,
-      avoided,
-      columns: table.columns.map((column) => ({
-        ...candidateOf(column, counter),
-        isAssigned: column.name === counter,
-      })),
+      known: orderOf(this.#connected),
+      columns: candidatesOf(table),
       read: (names, ids) => this.#texts(names, ids),
       estimateRows: async () => (await readEntries(sql, [table], { rows: true }))[0]?.rows ?? 0,
       idIndex:
@@ -199,18 +194,13 @@ export class MysqlOutboxSession implements OutboxSession {
     };
   }
 
-  async #sorted(columns: readonly string[], ids: readonly string[]): Promise<Map<string, SortedRow>> {
-    const rows = await this.#texts(columns, ids, 'hex');
-    return new Map(rows.map(([id, ...values]) => [id, { values }]));
-  }
-
   /** The id and some columns of each row. The id's own column is not kept, because it can be the payload. */
-  async #texts(names: readonly string[], ids: readonly string[], encoding?: 'hex'): Promise<Texts[]> {
+  async #texts(names: readonly string[], ids: readonly string[]): Promise<Texts[]> {
     const codec = { select: (column: string): string => `cast(${column} as binary)` };
     const columns = names.map((name) => ({ name, codec }));
     const found: Texts[] = [];
     await this.#byId(columns, ids, (id, [, ...cells]) => {
-      found.push([id, ...cells.map((cell) => cell?.toString(encoding) ?? null)]);
+      found.push([id, ...cells.map((cell) => cell?.toString('latin1') ?? null)]);
     });
     return found;
   }
@@ -273,12 +263,6 @@ export class MysqlOutboxSession implements OutboxSession {
 
 function contextOf({ position, transaction: recorded }: RowReference): TransactionContext {
   return { id: recorded.id, timestamp: Date.parse(recorded.commitTime), recorded, position: () => position };
-}
-
-function candidateOf({ name, type }: ColumnType, counter: string | undefined): OrderCandidate {
-  if (name === counter) return { name, kind: 'counter' };
-  if (isSerial(type)) return { name, kind: 'integer' };
-  return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
 }
 
 /** Explains why the server refused a query of the table. */

@@ -6,7 +6,6 @@ import {
   movedOrCopied,
   strandline,
   StrandlineError,
-  warning,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
@@ -196,20 +195,12 @@ export class VerifyOperations {
       if (reviewed !== risks.join()) await review(withPasteable({ ...report, risks }, context.pipeline));
       reviewed = risks.join();
     };
-    const approve = async ({ report, orderProblem: problem }: Approval, isAgain: boolean): Promise<void> => {
+    let isOrderAccepted = false;
+    const approve = async ({ report, orderProblem }: Approval, isAgain: boolean): Promise<void> => {
+      // The second comparison also has the rows that were committed since the first.
+      if (isAgain && orderProblem !== null && !isOrderAccepted) await confirm(report);
       if (isAgain) return;
-      isApproved = true;
-      if (problem !== null)
-        context.log.warn(
-          {
-            problem,
-            ...warning(
-              'PIPELINE_CONFIG',
-              'Set outbox.snapshotOrder to columns that give the order of the rows.',
-            ),
-          },
-          'the repair may deliver rows of one key out of order',
-        );
+      [isApproved, isOrderAccepted] = [true, orderProblem !== null];
       // A supervisor may keep starting processes that stop at the gap.
       const isHarmless: IsHarmless = (one) =>
         isFenced(one) || (report.gap !== null && one.state === 'starting');

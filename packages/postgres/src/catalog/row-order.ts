@@ -1,5 +1,9 @@
-import { knownOrder, type KnownOrder, type OrderCandidate } from '@strandline/source-kit';
-import type { ColumnFacts, MappedTable } from './table.js';
+import type { Boundaries, Boundary } from '@strandline/core';
+import { boundaryOf, knownOrder, type KnownOrder, type OrderCandidate } from '@strandline/source-kit';
+import { quoteName } from '@strandline/sql';
+import type pg from 'pg';
+import { textRows, withoutTimeout } from '../connection/connection.js';
+import { SEQUENCES, type ColumnFacts, type MappedTable } from './table.js';
 
 export function orderOf({ table, outbox }: MappedTable): KnownOrder {
   return knownOrder(outbox, {
@@ -12,4 +16,29 @@ export function candidateOf({ name, typeName, isSerial, isCounter }: ColumnFacts
   if (/^(smallint|integer|bigint)$/.test(typeName))
     return { name, kind: isSerial === true && isCounter === true ? 'counter' : 'integer' };
   return { name, kind: typeName.startsWith('timestamp') ? 'time' : 'other' };
+}
+
+/** `OutboxReader.boundaries` for one table. */
+export function readBoundary(
+  sql: pg.Client,
+  mapped: MappedTable,
+  recorded: Boundaries,
+): Promise<Boundary | null> {
+  const { name, oid, sqlName, primaryKey } = mapped.table;
+  return boundaryOf({ table: name, known: orderOf(mapped) }, recorded, async (counter) => {
+    if (counter === mapped.outbox.id || primaryKey.includes(counter)) return 0n;
+    // CREATE TABLE creates the sequence of a serial or identity column first.
+    const { rowCount: isOriginal } = await sql.query(
+      `select from pg_attribute a join pg_depend d on d.refobjid = a.attrelid and d.refobjsubid = a.attnum
+       where a.attrelid = $1::oid and a.attname = $2 and d.objid in ${SEQUENCES} and d.objid < a.attrelid
+         and d.classid = 'pg_class'::regclass and d.deptype in ('a', 'i') limit 1`,
+      [oid, counter],
+    );
+    if (isOriginal === 1) return 0n;
+    // A column that was added without a rewrite has left NULL or 0 in the older rows, and so has numbered none.
+    const column = quoteName(counter);
+    const text = `select case when not exists (select from ${sqlName} where coalesce(${column}, 0) = 0)
+      then (select greatest(max(${column}), 0) from ${sqlName}) end`;
+    return BigInt((await textRows(sql, withoutTimeout(text)))[0]?.[0] ?? 0);
+  });
 }

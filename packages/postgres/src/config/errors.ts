@@ -93,7 +93,7 @@ export type PostgresErrorCode =
    * Start a standby, or clear the setting.
    */
   | 'PG_SYNC_STANDBY'
-  /** The start snapshot has no usable sort order. Set `outbox.snapshotOrder` to columns that are never NULL. */
+  /** The start snapshot cannot sort the table, or began in another order. Correct `outbox.snapshotOrder`, or add a primary key. */
   | 'PG_SNAPSHOT_ORDER'
   /** `outbox.snapshotWhere` is not a valid condition. Write only the SQL that would follow `WHERE`. */
   | 'PG_SNAPSHOT_FILTER'

@@ -16,7 +16,7 @@ import { refuseHiddenRows, rowSecurityRemedy } from '../catalog/row-security.js'
 import type { MappedTable } from '../catalog/table.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
-import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
+import { snapshotSort } from '../snapshot/snapshot-reader.js';
 import { PostgresOutboxSession, queryError } from '../table/outbox-session.js';
 import type { DiagnosedServer, PostgresFacts } from './facts.js';
 import { readRemedy } from './statements.js';
@@ -126,7 +126,7 @@ async function snapshotVerdict(
 ): Promise<Verdict | null> {
   try {
     for (const { table, outbox } of tables) {
-      snapshotOrderColumns(table, outbox);
+      snapshotSort(table, outbox);
       await checkSnapshotFilter(sql, table, outbox);
     }
   } catch (error) {

@@ -5,7 +5,7 @@ import {
   unreadTables,
   type Ids,
 } from '@strandline/source-kit';
-import type { Offset, Position, SourceBatch } from '@strandline/core';
+import type { Offset, OpenRequest, Position, SourceBatch } from '@strandline/core';
 import { postgresErrorKind } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
 import { importSnapshot } from '../catalog/create-slot.js';
@@ -32,10 +32,18 @@ export class SnapshotPhase {
   readonly #offset: Offset;
   readonly #identity: SnapshotIdentity;
   readonly #order: SnapshotOrder;
+  /** Undefined once the rows have passed it. */
+  #checkOrder: OpenRequest['checkOrder'];
   #after: Position;
   #reading: { readonly session: CheckedSession; readonly readers: readonly SnapshotReader[] } | null = null;
 
-  constructor(request: SessionRequest, offset: Offset, identity: SnapshotIdentity) {
+  constructor(
+    request: SessionRequest,
+    offset: Offset,
+    identity: SnapshotIdentity,
+    checkOrder: OpenRequest['checkOrder'],
+  ) {
+    this.#checkOrder = checkOrder;
     this.#request = request;
     this.#offset = offset;
     this.#identity = identity;
@@ -99,6 +107,8 @@ export class SnapshotPhase {
   /** Yields the remaining rows, then the position at which the log continues. */
   async *read(): AsyncGenerator<SourceBatch> {
     const reading = this.#reading;
+    await this.#checkOrder?.(reading?.readers.map(({ table }) => table) ?? []);
+    this.#checkOrder = undefined;
     for (const reader of reading?.readers ?? []) {
       for await (const events of reader.read()) {
         this.#after = events.at(-1)?.position ?? this.#after;

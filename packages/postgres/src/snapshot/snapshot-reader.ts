@@ -1,10 +1,18 @@
-import { invariant, pagesOf, rowBytes, type Position } from '@strandline/core';
+import {
+  invariant,
+  pagesOf,
+  rowBytes,
+  type OrderValues,
+  type Position,
+  type SnapshotTable,
+} from '@strandline/core';
 import {
   hasIdPath,
   PageMeter,
   readSnapshotTable,
-  rowValues,
   snapshotFilter,
+  SnapshotSort,
+  snapshotTable,
   type Ids,
   type OutboxTable,
   type SnapshotQueries,
@@ -15,6 +23,7 @@ import type pg from 'pg';
 import { pickRows, textRows, withoutTimeout } from '../connection/connection.js';
 import { PostgresSourceError } from '../config/errors.js';
 import type { PostgresEvent, TransactionContext } from '../protocol/event.js';
+import { orderOf, readBoundary } from '../catalog/row-order.js';
 import type { TableFacts } from '../catalog/table.js';
 import { LargeObjectMapper } from '../protocol/large-objects.js';
 import { toPostgresMicros } from '../position/timestamps.js';
@@ -45,7 +54,6 @@ type Cells = (string | null)[];
 
 /** The cells of a fetched row: the order values, then xmin, then the mapper's columns, then its address until `pages` takes that off. */
 interface Layout {
-  readonly orderColumns: readonly string[];
   readonly mapper: LargeObjectMapper;
   readonly columns: readonly string[];
 }
@@ -55,12 +63,19 @@ interface Layout {
  * session must be in a repeatable read transaction.
  */
 export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
+  readonly sort: SnapshotSort;
   readonly #request: SnapshotRequest;
   readonly #layout: Layout;
 
   constructor(request: SnapshotRequest) {
     this.#request = request;
     this.#layout = layoutOf(request);
+    this.sort = snapshotSort(request.table, request.outbox);
+  }
+
+  get table(): SnapshotTable {
+    const { sql, table } = this.#request;
+    return snapshotTable(table.name, this, (recorded) => readBoundary(sql, this.#request, recorded));
   }
 
   read(): AsyncGenerator<readonly PostgresEvent[]> {
@@ -69,10 +84,11 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
 
   async *pages(): AsyncGenerator<readonly Cells[]> {
     const { sql, outbox } = this.#request;
+    // The check of the order may have left its cursor open.
     await sql.query(
-      `declare strandline_snapshot no scroll cursor for ${this.#select()} ${this.#orderBy('')}`,
+      `close all; declare strandline_snapshot no scroll cursor for ${this.#select()} ${this.#orderBy('')}`,
     );
-    const { mapper, orderColumns } = this.#layout;
+    const [{ mapper }, { columns: orderColumns }] = [this.#layout, this.sort];
     const meter = new PageMeter(FETCH.first);
     // The first fetch may sort the whole table. A filter may have to skip most of the table before it has enough rows.
     for (let isSlow = true; ; isSlow = outbox.snapshotWhere !== undefined) {
@@ -92,25 +108,25 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
     await sql.query('close strandline_snapshot');
   }
 
-  async nearest(values: readonly string[], comparison: '>=' | '<='): Promise<Cells | undefined> {
-    const select = this.#select(`${this.#orderTuple()} ${comparison} ${this.#literal(values)}`);
+  async nearest(values: OrderValues, comparison: '>=' | '<='): Promise<Cells | undefined> {
+    const select = this.#select(this.sort.compared(values, comparison));
     const orderBy = this.#orderBy(comparison === '<=' ? ' desc' : '');
     return (await this.#query(withoutTimeout(`${select} ${orderBy} limit 1`)))[0];
   }
 
-  orderValues(cells: Cells): readonly string[] {
-    const { orderColumns } = this.#layout;
-    const values = cells.slice(0, orderColumns.length);
-    if (values.every((value) => value !== null)) return values;
-    throw new PostgresSourceError(
-      'PG_SNAPSHOT_ORDER',
-      `A row of ${this.#request.table.name} has NULL in a column that orders the snapshot (${orderColumns.join(', ')}).`,
-      'Set outbox.snapshotOrder to columns that are never NULL.',
+  orderValues(cells: Cells): OrderValues {
+    const { table, outbox } = this.#request;
+    const values = cells.slice(0, this.sort.columns.length);
+    if (!this.sort.columns.some(({ name }, index) => name === outbox.id && values[index] === null))
+      return values;
+    throw orderError(
+      `A row of ${table.name} has NULL in ${outbox.id}, so the snapshot has no unique order.`,
+      'Give the row an id, or leave it out with outbox.snapshotWhere.',
     );
   }
 
   event(cells: Cells, position: Position, ordinal: number): PostgresEvent | null {
-    const count = this.#layout.orderColumns.length;
+    const count = this.sort.columns.length;
     const xid = Number(cells[count] ?? 0);
     const context: TransactionContext = { xid, commitMicros: toPostgresMicros(Date.now()) };
     const event = this.#layout.mapper.fromValues(cells.slice(count + 1), { position, context, ordinal });
@@ -133,34 +149,24 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
   /** Selects the unread rows that pass the filter and the given condition. */
   #select(condition?: string): string {
     const { table, outbox, after } = this.#request;
-    const row = rowValues(outbox, after);
-    const unread = row === null ? null : `${this.#orderTuple()} > ${this.#literal(row)}`;
+    const row = this.sort.valuesOf(after);
+    const unread = row === null ? null : this.sort.compared(row, '>');
     const conditions = [snapshotFilter(outbox), unread, condition].filter((term) => typeof term === 'string');
     const where = conditions.length === 0 ? '' : ` where ${conditions.join(' and ')}`;
     return `${this.#projection()} from ${table.sqlName}${where}`;
   }
 
   #projection(): string {
-    const { orderColumns, columns } = this.#layout;
-    return `select ${[...orderColumns.map(quoteName), 'xmin', ...columns.map(quoteName), `${ADDRESS} as strandline_address`].join(', ')}`;
+    const [{ columns }, order] = [this.#layout, this.sort.columns.map(({ sqlName }) => sqlName)];
+    return `select ${[...order, 'xmin', ...columns.map(quoteName), `${ADDRESS} as strandline_address`].join(', ')}`;
   }
 
   #orderBy(direction: '' | ' desc'): string {
-    return `order by ${this.#layout.orderColumns.map((name) => quoteName(name) + direction).join(', ')}`;
-  }
-
-  #orderTuple(): string {
-    return `(${this.#layout.orderColumns.map(quoteName).join(', ')})`;
-  }
-
-  #literal(row: readonly string[]): string {
-    const { orderColumns } = this.#layout;
-    const { columns } = this.#request.table;
-    const values = orderColumns.map((name, index) => {
-      const type = columns.find((column) => column.name === name)?.typeName ?? 'text';
-      return `${postgresLiteral(row[index] ?? '')}::${type}`;
-    });
-    return `(${values.join(', ')})`;
+    const nulls = direction === '' ? ' nulls first' : ' nulls last';
+    const terms = this.sort.columns.map(
+      ({ sqlName, isNullable }) => sqlName + direction + (isNullable ? nulls : ''),
+    );
+    return `order by ${terms.join(', ')}`;
   }
 
   #query(query: pg.QueryConfig): Promise<(string | null)[][]> {
@@ -168,33 +174,29 @@ export class SnapshotReader implements SnapshotQueries<Cells, PostgresEvent> {
   }
 }
 
-/** Types whose natural order comes close to the order of insertion. */
-const SERIAL_TYPES = new Set(['smallint', 'integer', 'bigint']);
+/** Throws `PG_SNAPSHOT_ORDER` if a column is missing, or if the rows cannot be told apart. */
+export function snapshotSort(table: TableFacts, outbox: OutboxTable): SnapshotSort {
+  for (const name of outbox.snapshotOrder ?? []) refuseMissing(table, name);
+  const known = orderOf({ table, outbox });
+  const names = new Set([...known.columns, ...known.proposed, ...uniqueColumns(table, outbox)]);
+  const columns = [...names].map((name) => {
+    const { typeName = 'text', isNullable = false } =
+      table.columns.find((column) => column.name === name) ?? {};
+    const literal = (text: string): string => `${postgresLiteral(text)}::${typeName}`;
+    return { name, sqlName: quoteName(name), isNullable, literal };
+  });
+  return new SnapshotSort(outbox, known, columns, orderError);
+}
 
-/**
- * The columns that order the snapshot, with the id at the end to make them unique. Throws
- * `PG_SNAPSHOT_ORDER` when there is no sensible default.
- */
-export function snapshotOrderColumns(table: TableFacts, outbox: OutboxTable): readonly string[] {
-  if (outbox.snapshotOrder !== undefined) {
-    for (const name of outbox.snapshotOrder) refuseMissing(table, name);
-    return [...new Set([...outbox.snapshotOrder, ...uniqueColumns(table, outbox)])];
-  }
-  const type = table.columns.find((column) => column.name === outbox.id)?.typeName ?? '';
-  if (SERIAL_TYPES.has(type)) return [outbox.id];
-  throw new PostgresSourceError(
-    'PG_SNAPSHOT_ORDER',
-    `The id ${outbox.id} of ${table.name} is of type ${type}, which does not sort in insertion order.`,
-    "Name the columns by which start: 'snapshot' orders the existing rows: outbox: { snapshotOrder: ['created_at'] }.",
-  );
+function orderError(problem: string, remedy: string): Error {
+  return new PostgresSourceError('PG_SNAPSHOT_ORDER', problem, remedy);
 }
 
 /** JSON with an id inside is unique too, but positions would then quote it. */
 function uniqueColumns(table: TableFacts, outbox: OutboxTable): readonly string[] {
   if (!hasIdPath(outbox)) return [outbox.id];
   if (table.primaryKey.length > 0) return table.primaryKey;
-  throw new PostgresSourceError(
-    'PG_SNAPSHOT_ORDER',
+  throw orderError(
     `The id of ${table.name} is a JSON path and the table has no primary key, so the snapshot has no unique order.`,
     'Add a primary key, or map the id to a column.',
   );
@@ -202,8 +204,7 @@ function uniqueColumns(table: TableFacts, outbox: OutboxTable): readonly string[
 
 function refuseMissing({ name, columns }: TableFacts, column: string): void {
   if (columns.some((known) => known.name === column)) return;
-  throw new PostgresSourceError(
-    'PG_SNAPSHOT_ORDER',
+  throw orderError(
     `The table ${name} has no column ${JSON.stringify(column)} to order the snapshot ` +
       `by; its columns are ${columns.map((known) => known.name).join(', ')}.`,
     'Correct the name in outbox: { snapshotOrder: [ … ] }. Generated columns cannot be used.',
@@ -212,7 +213,6 @@ function refuseMissing({ name, columns }: TableFacts, column: string): void {
 
 function layoutOf({ table, outbox, nullKey }: SnapshotRequest): Layout {
   return {
-    orderColumns: snapshotOrderColumns(table, outbox),
     mapper: new LargeObjectMapper(outbox, table.name, table.columns, nullKey),
     columns: table.columns.map((column) => column.name),
   };

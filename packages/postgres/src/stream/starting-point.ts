@@ -22,7 +22,7 @@ import {
 } from '../catalog/slot.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotIdentityOf } from '../snapshot/snapshot-phase.js';
-import { snapshotOrderColumns } from '../snapshot/snapshot-reader.js';
+import { snapshotSort } from '../snapshot/snapshot-reader.js';
 import { checkpointOf, type ContinuityPoint } from '../continuity/checkpoint.js';
 import { findReadableSlot } from '../continuity/copied-slot.js';
 import type { SessionRequest } from '../continuity/session-request.js';
@@ -121,7 +121,7 @@ async function firstRun(
     request.config.start === 'snapshot' && (session.table !== null || session.outboxes !== null);
   // The tables must be readable and have a snapshot order. That is checked before a slot starts to retain WAL.
   for (const { table, outbox } of withSnapshot ? tablesOf(session, request.config) : []) {
-    snapshotOrderColumns(table, outbox);
+    snapshotSort(table, outbox);
     await checkReadable(sql, table);
     await checkSnapshotFilter(sql, table, outbox);
   }

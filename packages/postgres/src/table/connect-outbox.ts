@@ -1,10 +1,5 @@
-import {
-  CombinedSession,
-  listTables,
-  mappingsOf,
-  type Avoided,
-  type ConnectedOutbox,
-} from '@strandline/source-kit';
+import type { Boundaries } from '@strandline/core';
+import { CombinedSession, listTables, mappingsOf, type ConnectedOutbox } from '@strandline/source-kit';
 import { endClient } from '@strandline/sql';
 import { refuseHiddenRows } from '../catalog/row-security.js';
 import { findAllTables } from '../catalog/outboxes.js';
@@ -13,7 +8,10 @@ import { logEnd } from '../prune/log-end.js';
 import { PostgresOutboxSession, type OutboxRequest } from './outbox-session.js';
 
 /** Borrows a connection for queries of the outbox tables. */
-export async function connectOutbox(request: OutboxRequest, avoided: Avoided): Promise<ConnectedOutbox> {
+export async function connectOutbox(
+  request: OutboxRequest,
+  boundaries: Boundaries,
+): Promise<ConnectedOutbox> {
   const { connector, config } = request;
   const sql = await connector.sql();
   const findTables = async (): ReturnType<typeof findAllTables> => {
@@ -31,7 +29,7 @@ export async function connectOutbox(request: OutboxRequest, avoided: Avoided): P
   try {
     const [first] = await findTables();
     if (first !== undefined && config.outboxes.length === 0)
-      return { session: new PostgresOutboxSession(sql, first, request, avoided), untilVisible, close };
+      return { session: new PostgresOutboxSession(sql, first, request, boundaries), untilVisible, close };
     let isInSnapshot = false;
     const session = new CombinedSession({
       table: listTables(mappingsOf(config).map(({ table }) => table)),
@@ -39,7 +37,7 @@ export async function connectOutbox(request: OutboxRequest, avoided: Avoided): P
         new Map(
           (await findTables()).map((mapped) => [
             mapped.outbox.idPrefix ?? '',
-            () => new PostgresOutboxSession(sql, mapped, request, avoided, isInSnapshot),
+            () => new PostgresOutboxSession(sql, mapped, request, boundaries, isInSnapshot),
           ]),
         ),
       async *inSnapshot(scan) {

@@ -4,13 +4,13 @@ import {
   NO_ROWS,
   rowBytes,
   strandline,
+  type Boundaries,
   type HorizonOutbox,
   type OrderedRows,
   type OutboxEvent,
   type Position,
   type RecentPage,
   type RowReference,
-  type RowSuccession,
   type RowTally,
   type ScannedRows,
   type TableSize,
@@ -20,24 +20,23 @@ import { readAhead } from '@strandline/core/timing';
 import {
   filteredOut,
   hasIdPath,
-  insertionOrder,
   orderedRows,
-  orderProblem,
   rowDates,
+  sortTerm,
   tableSize,
   tableStamp,
-  type Avoided,
   type KeepsRow,
+  type KnownOrder,
   type OrderedTable,
   uuidDigits,
-  type OrderCandidate,
   type OutboxSession,
   type OutboxTable,
 } from '@strandline/source-kit';
 import { codeOf, mayPass, postgresErrorKind, postgresLiteral, quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { checkUnchanged, type MappedTable, type TableFacts } from '../catalog/table.js';
-import { isTransactionStart, readColumnSupport } from '../catalog/insert-order.js';
+import { isIndexed } from '../catalog/column-index.js';
+import { candidateOf, orderOf, readBoundary } from '../catalog/row-order.js';
 import { readStatistics } from '../catalog/statistics.js';
 import { publicationMissing, readPublishedTables } from '../catalog/publication.js';
 import { checkRowsVisible } from '../catalog/row-security.js';
@@ -48,7 +47,6 @@ import { logEnd } from '../prune/log-end.js';
 import { PostgresSourceError } from '../config/errors.js';
 import { scanInSteps, whenUnlocked } from './give-way.js';
 import { readHorizon, readRowTerms, tallyOf, tallyTable, type RowTerms } from './recent-rows.js';
-import { storedRow, SYSTEM_COLUMNS, tieBreakersOf, wasStoredFirst, type StoredRow } from './stored-order.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
 type Cells = (string | null)[];
@@ -66,17 +64,19 @@ const ID_PAGE = 5_000;
  */
 const NOT_COMPARABLE = /^(42883|42704|0A000|22...)$/;
 
+/** Types without an order, which an id can have. */
+const UNSORTABLE = /^(json|xml|point|xid|cid)$/;
+
 /** Queries of the outbox table. They work without the slot. */
 export class PostgresOutboxSession implements OutboxSession {
   readonly table: string;
   readonly order: string;
-  readonly orderProblem: OutboxSession['orderProblem'];
   readonly #sql: pg.Client;
   readonly #outbox: OutboxTable;
   readonly #facts: TableFacts;
   readonly #mapper: LargeObjectMapper;
   readonly #orderBy: string;
-  readonly #avoided: readonly string[];
+  readonly #known: KnownOrder;
   /** The caller has begun a transaction, which a scan must not end. */
   readonly #isInSnapshot: boolean;
   readonly #givesWay: boolean;
@@ -89,7 +89,7 @@ export class PostgresOutboxSession implements OutboxSession {
     sql: pg.Client,
     { table: facts, outbox }: MappedTable,
     { config, publication, givesWay = false }: OutboxRequest,
-    avoided?: Avoided,
+    boundaries?: Boundaries,
     isInSnapshot = false,
   ) {
     this.#isInSnapshot = isInSnapshot;
@@ -100,13 +100,18 @@ export class PostgresOutboxSession implements OutboxSession {
     this.#outbox = outbox;
     this.#facts = facts;
     this.#mapper = new LargeObjectMapper(outbox, facts.name, facts.columns, config.nullKey);
-    this.#avoided = avoided?.get(facts.name) ?? [];
-    const candidates = facts.columns.map(candidateOf).filter(({ name }) => !this.#avoided.includes(name));
-    const { columns, canTie } = insertionOrder(outbox, candidates);
-    const tieBreakers = canTie ? tieBreakersOf(outbox) : [];
-    this.order = [...columns, ...tieBreakers.map(({ name }) => name)].join(', ');
-    this.#orderBy = [...columns.map(quoteName), ...tieBreakers.map(({ sql: term }) => term)].join(', ');
-    if (canTie) this.orderProblem = (rows, isStrict = false) => this.#orderProblem(columns, rows, isStrict);
+    this.#known = orderOf({ table: facts, outbox });
+    const unique = hasIdPath(outbox) ? facts.primaryKey : [outbox.id];
+    const names = [...new Set([...this.#known.columns, ...this.#known.proposed, ...unique])];
+    const terms = names.map((name) => {
+      const { typeName = '', isNullable = false } =
+        facts.columns.find((column) => column.name === name) ?? {};
+      const sqlName = quoteName(name) + (UNSORTABLE.test(typeName) ? '::text' : '');
+      const term = sortTerm(name, sqlName, boundaries?.get(facts.name));
+      return isNullable || term !== sqlName ? `${term} nulls first` : term;
+    });
+    this.order = names.join(', ') || 'storage';
+    this.#orderBy = terms.join(', ') || 'ctid';
   }
 
   async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {
@@ -155,6 +160,11 @@ export class PostgresOutboxSession implements OutboxSession {
 
   async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {
     return [await orderedRows(await this.#ordered(), ids)];
+  }
+
+  async boundaries(recorded: Boundaries): Promise<Boundaries> {
+    const mapped = { table: this.#facts, outbox: this.#outbox };
+    return new Map([[this.table, await readBoundary(this.#sql, mapped, recorded)]]);
   }
 
   async sizes(): Promise<TableSize[]> {
@@ -303,51 +313,20 @@ export class PostgresOutboxSession implements OutboxSession {
     return logEnd(this.#sql);
   }
 
-  async #orderProblem(
-    columns: readonly string[],
-    rows: readonly RowSuccession[],
-    isStrict: boolean,
-  ): Promise<string | null> {
-    // A row does not show that it was updated. The statistics show whether any row was, on this server.
-    const { rowCount: updatedTables } = await this.#sql.query(
-      `select from (select $1::regclass union select relid from pg_partition_tree($1::regclass)) as t (id)
-       where pg_stat_get_tuples_updated(id) > 0`,
-      [this.#facts.sqlName],
-    );
-    const read = async (ids: readonly string[]): Promise<Map<string, StoredRow>> => {
-      const found = await this.#byId([...SYSTEM_COLUMNS, ...columns], ids);
-      return new Map(found.map(([id, ...cells]) => [id, storedRow(cells)]));
-    };
-    const storage = updatedTables === 0 ? { breaksTie: wasStoredFirst } : {};
-    const isDoubted =
-      isStrict &&
-      this.#outbox.snapshotOrder === undefined &&
-      (await isTransactionStart(this.#sql, this.#facts.oid, columns[0] ?? ''));
-    return orderProblem(
-      { table: this.table, columns, read, ...storage, isTransactionStart: isDoubted },
-      rows,
-    );
-  }
-
   async #ordered(): Promise<OrderedTable> {
     const sql = this.#sql;
     const { oid, sqlName, columns, partitioned } = this.#facts;
     const { id } = this.#outbox;
-    const support = new Map((await readColumnSupport(sql, oid)).map((column) => [column.name, column]));
     return {
       table: this.table,
       outbox: this.#outbox,
-      avoided: this.#avoided,
-      columns: columns.map((column) => ({
-        ...candidateOf(column),
-        isAssigned: support.get(column.name)?.isAssigned === true,
-      })),
+      known: this.#known,
+      columns: columns.map(candidateOf),
       read: (names, ids) => this.#byId(names, ids),
       estimateRows: async () => (await readStatistics(sql, [oid])).get(oid)?.rows ?? 0,
-      idIndex:
-        support.get(id)?.isIndexed === true
-          ? null
-          : `create index ${partitioned ? '' : 'concurrently '}on ${sqlName} (${quoteName(id)});`,
+      idIndex: (await isIndexed(sql, oid, id))
+        ? null
+        : `create index ${partitioned ? '' : 'concurrently '}on ${sqlName} (${quoteName(id)});`,
     };
   }
 
@@ -447,12 +426,6 @@ function idLists(id: string, from: string): string {
   return `with recursive strandline_lists (last, ids) as ((${list('')}) union all
     select next.* from strandline_lists, lateral (${list(`and ${id} > strandline_lists.last`)}) as next)
     select ids from strandline_lists`;
-}
-
-function candidateOf({ name, typeName, isSerial }: TableFacts['columns'][number]): OrderCandidate {
-  if (/^(smallint|integer|bigint)$/.test(typeName))
-    return { name, kind: isSerial === true ? 'counter' : 'integer' };
-  return { name, kind: typeName.startsWith('timestamp') ? 'time' : 'other' };
 }
 
 /** Explains why the server refused a query of the table. */

@@ -46,18 +46,11 @@ export type Omission =
   /** A row was never delivered, and nothing shows that it is older than the history. */
   | { readonly cause: 'row missed'; readonly id: string }
   /** The table has the older events, but does not show their order. */
-  | { readonly cause: 'order unknown'; readonly problem: string };
+  | { readonly cause: 'order unknown'; readonly problem: string; readonly order: string };
 
 /** Whether the omission is only a possibility, and not a known loss. Only a rebuild is refused for such a doubt. */
 export function isDoubt({ cause }: Omission): boolean {
-  return [
-    'rows unknown',
-    'rows untracked',
-    'order unknown',
-    'unchecked log',
-    'earlier repair',
-    'late repair',
-  ].includes(cause);
+  return ['rows unknown', 'rows untracked', 'unchecked log', 'earlier repair', 'late repair'].includes(cause);
 }
 
 export interface Coverage {

@@ -15,7 +15,7 @@ import { erasedSince } from './erased-keys.js';
 import { mayHaveHadRows } from './first-rows.js';
 import { stateOf } from './gaps.js';
 import { findMissedRows } from './missed-rows.js';
-import { findOlderRows, orderProblems, type FoundRows } from './older-rows.js';
+import { findOlderRows, type FoundRows } from './older-rows.js';
 import { mayHaveChangedServer } from './unchecked-log.js';
 
 export interface OlderRange {
@@ -28,6 +28,8 @@ export interface OlderRange {
   /** Whether older events are replayed from the table. If not, a key that has an older event is incomplete. */
   readonly fromTable: boolean;
   readonly isStrict: boolean;
+  /** An operator has accepted the order of the table's rows, even where it is unknown. */
+  readonly acceptOrder: boolean | undefined;
   /** Judges each of these keys separately. Without them, the range is judged as a whole. */
   readonly keys: ReadonlySet<string> | undefined;
   /**
@@ -81,19 +83,20 @@ export async function judgeOlderEvents(timeline: Timeline, range: OlderRange): P
     // Deleted rows are looked for after the search. In the other order, a row that is deleted in between would go
     // unnoticed.
     const lost = isTableAsked ? await lostEvents(timeline, range, rows) : null;
-    const unordered = search && rows && fromTable ? await orderProblems(search, rows) : null;
     const missed = search && rows && fromTable ? await findMissedRows(timeline, search, rows) : null;
     const omissionsOf = (key?: string): readonly Omission[] => {
       const isLeftOut =
         !fromTable && key !== undefined && (expired?.has(key) === true || rows?.ofKeys.has(key) === true);
-      const problem = unordered?.get(keys && key);
+      const problem = range.acceptOrder === true ? null : (rows?.orderProblem(key) ?? null);
       const id = missed?.get(keys && key);
       const cause = mayHaveExpired(key) ? lost : null;
       if (isLeftOut && cause !== 'rows deleted') return [{ cause: outbox ? 'rows left out' : 'left out' }];
       return [
         ...(cause === null ? [] : [{ cause }]),
         ...(id === undefined ? [] : [{ cause: 'row missed', id } as const]),
-        ...(problem === undefined ? [] : [{ cause: 'order unknown', problem } as const]),
+        ...(problem === null
+          ? []
+          : [{ cause: 'order unknown', problem, order: outbox?.order ?? '' } as const]),
       ];
     };
     return { rows, omissionsOf };

@@ -12,6 +12,8 @@ import {
   ROWS_PER_QUERY,
   type CompleteOutbox,
 } from '@strandline/delivery';
+import { applyBoundaries } from '../history/boundaries.js';
+import { listsOf } from '../history/notes.js';
 import { openUpTo } from '../history/open-log.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { entriesOf } from '../history/stretches.js';
@@ -40,10 +42,7 @@ export interface RowSearch {
   readonly keys: ReadonlySet<string> | undefined;
   /** The rows are to be replayed. Otherwise it only matters which keys have one. */
   readonly fromTable: boolean;
-  /**
-   * Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot, and checks the rows' order more
-   * strictly.
-   */
+  /** Leaves out the rows that `outbox.snapshotWhere` has kept from the start snapshot. */
   readonly isStrict: boolean;
 }
 
@@ -61,56 +60,23 @@ export interface FoundRows {
   /** The id of a row that was deleted during the search, so that its key is unknown. */
   readonly deleted: string | undefined;
   readonly undeliverable: string | undefined;
-  readonly order: RowOrder;
+  /** Why the order of a given key's older rows is unknown, or that of any key's if none were given. Null without `fromTable`. */
+  orderProblem(key?: string): string | null;
 }
 
-/**
- * Like a repair, the search starts over with another sort column if the history shows that the present one does not
- * follow commit order.
- */
 export async function findOlderRows(timeline: Timeline, search: RowSearch): Promise<FoundRows> {
-  const { outbox, fromTable } = search;
-  const { name: pipeline, history } = timeline.request;
-  for (;;) {
-    const join = new IdJoin();
-    try {
-      const order = new RowOrder(
-        { outbox, history: history.store, pipeline, isStrict: search.isStrict },
-        false,
-      );
-      const recent = await joinRows(timeline, search, join);
-      const found = await readRows(timeline, search, join, order, fromTable ? recent : []);
-      if (order.replaceable.length === 0 || outbox.avoid === undefined) return found;
-      for (const { table, column } of order.replaceable) await outbox.avoid(table, column);
-    } catch (error) {
-      await join.close();
-      throw error;
-    }
+  const [{ outbox, fromTable }, { request }, join] = [search, timeline, new IdJoin()];
+  try {
+    const order = new RowOrder(
+      fromTable ? await applyBoundaries(outbox, listsOf(request), request.name) : new Map(),
+    );
+    const recent = await joinRows(timeline, search, join);
+    if (fromTable) await order.learn(outbox, recent);
+    return await readRows(timeline, search, join, order);
+  } catch (error) {
     await join.close();
+    throw error;
   }
-}
-
-/**
- * By key, the reason why the order of its older rows is unknown. A key with a single row has no such problem. If the
- * search has no keys, the one reason for all is under `undefined`.
- */
-export async function orderProblems(
-  { outbox, keys, isStrict }: RowSearch,
-  { order, ofKeys }: FoundRows,
-): Promise<ReadonlyMap<string | undefined, string>> {
-  const problems = new Map<string | undefined, string>();
-  const { problem, columnProblem, hasPair } = order;
-  if (problem === null || !hasPair) return problems;
-  if (keys === undefined) return problems.set(undefined, problem);
-  // A sort column that does not follow commit order affects every key. A tie affects only the key of the tied rows.
-  for (const [key, ids] of ofKeys) {
-    const pairs = ids.slice(1).map((id, index) => ({ id, previous: ids[index] ?? null }));
-    let found = pairs.length === 0 ? null : columnProblem;
-    for (let from = 0; found === null && from < pairs.length; from += ROWS_PER_QUERY)
-      found = await outbox.orderProblem(pairs.slice(from, from + ROWS_PER_QUERY), isStrict);
-    if (found !== null) problems.set(key, found);
-  }
-  return problems;
 }
 
 /**
@@ -164,9 +130,8 @@ async function readRows(
   { outbox, keys, fromTable }: RowSearch,
   join: IdJoin,
   order: RowOrder,
-  recent: readonly HistoryEntry[],
 ): Promise<FoundRows> {
-  if (recent.length > 0) order.learn(recent, await outbox.orderValues(recent.map(({ id }) => id)));
+  const problems = new Map<string, string>();
   const erasures = new Erasures(request, state.identity);
   const ofKeys = new Map<string, string[]>();
   let [deleted, undeliverable]: (string | undefined)[] = [];
@@ -187,9 +152,14 @@ async function readRows(
       }
       if (!fromTable) continue;
       if (keys !== undefined && keys.size > 1 && count > MAX_OLDER_ROWS) throw tooManyRows();
-      await order.check(rows.filter(({ key, position }) => key !== `unordered:${position}`));
+      for (const [key, problem] of await order.check(outbox, rows))
+        if (keys !== undefined) problems.set(key, problem);
     }
-  return { join, ofKeys, count, deleted, undeliverable, order };
+  const orderProblem = (key = ''): string | null => {
+    if (keys === undefined) return order.problem;
+    return problems.get(key) ?? ((ofKeys.get(key)?.length ?? 0) > 1 ? order.commonProblem : null);
+  };
+  return { join, ofKeys, count, deleted, undeliverable, orderProblem };
 }
 
 function tooManyRows(): Error {

@@ -1,8 +1,15 @@
-import type { HistoryEntry, HistoryStore, OrderedRows, RowSuccession } from '@strandline/core';
+import type {
+  Boundaries,
+  HistoryEntry,
+  HistoryStore,
+  OrderedRows,
+  OrderValues,
+  TableOrder,
+} from '@strandline/core';
 import { UNKNOWN_KEY, type CompleteOutbox } from '@strandline/delivery';
 
-/** Keys whose last row is remembered, at about 200 bytes each. */
-const MAX_KEYS = 1_000_000;
+/** The keys whose last row is remembered, at about 200 bytes each: from when some are forgotten, and the most. */
+const KEYS = { usual: 50_000, most: 1_000_000 };
 
 /**
  * How many of the history's newest entries are used to check a sort column. Their rows are read even if a horizon
@@ -33,176 +40,160 @@ export class RecentEntries {
   }
 }
 
-interface OrderContext {
-  readonly outbox: CompleteOutbox;
-  readonly history: HistoryStore;
-  readonly pipeline: string;
-  readonly isStrict?: boolean;
-}
+export const NAME_THE_ORDER = 'If other columns give their order, name them in outbox.snapshotOrder.';
 
-const REMEDY = 'Set outbox.snapshotOrder if another column gives the order.';
+/** `upTo` is the boundary of the counter. */
+type Table = TableOrder & Pick<OrderedRows, 'isOneOfSeveral'> & { readonly upTo: bigint };
 
 interface Row {
   readonly id: string;
-  readonly values: Readonly<Record<string, bigint>>;
+  /** A row without one is unordered, or is not delivered. */
+  readonly key: string | null;
 }
 
-/** What the rows of one table show about its columns. */
-interface Evidence {
-  readonly columns: OrderedRows['columns'];
-  /** By key, the last row that was recorded from the log. */
-  readonly recorded: Map<string, Row>;
-  /** Whether the commit order of any two rows of one key is known. */
-  hasKnownPair: boolean;
-  /** Whether any key has two missing rows. */
-  hasMissingPair: boolean;
-  /** By column, the ids of two rows of one key that the column sorts against their commit order. */
-  readonly contradicted: Map<string, string>;
-  /** By column, the ids of two missing rows of one key that the column sorts differently than the scan does. */
-  readonly disagrees: Map<string, string>;
+interface PlacedRow {
+  readonly id: string;
+  readonly table: Table;
+  readonly values: OrderValues;
 }
 
 /**
- * Finds out whether a repair may deliver two missing rows of one key out of order. Only the log had their commit order, so it
- * asks whether the column that sorts them has followed commit order so far.
+ * Takes rows in the order in which the table has sorted them, and finds two of one key whose order is unknown. A key with one row
+ * needs no order.
  *
- * An application that takes ids in blocks shows the need. With two instances, a key's events get the ids 1, 51, 2 and 52. The
- * history may hold only the first two, which are in order, but the missing row 2 committed after them.
+ * The history can only refute an order. Suppose that an application takes blocks of ids from a counter, so that a key's events get
+ * 1, 51, 2 and 52. If the history has the first three, or has two and row 2 is missing, the counter gives no order for any key.
  */
 export class RowOrder {
-  /** Whether some key has two of the checked rows. Otherwise no order can be wrong. */
-  hasPair = false;
-  readonly #context: OrderContext;
-  readonly #followsHistory: boolean;
-  readonly #tables = new Map<string, Evidence>();
-  readonly #lastIds = new Map<string, string>();
-  /** A tie between two rows, or another problem with their order that the source has found. */
-  #problem: string | null = null;
+  readonly #boundaries: Boundaries;
+  /** By key, the last row. */
+  readonly #last = new Map<string, PlacedRow>();
+  #forgetsAt = KEYS.usual;
+  /** By key, the last row that was recorded from the log. */
+  readonly #recorded = new Map<
+    string,
+    { readonly id: string; readonly table: string; readonly rank: bigint }
+  >();
+  /** Whether a key may have two rows. */
+  #hasPair = false;
+  #ofPair: string | null = null;
+  #ofAll: string | null = null;
 
-  /** @param followsHistory whether every row that was never recorded is known to have committed after all recorded rows */
-  constructor(context: OrderContext, followsHistory: boolean) {
-    this.#context = context;
-    this.#followsHistory = followsHistory;
+  constructor(boundaries: Boundaries) {
+    this.#boundaries = boundaries;
   }
 
-  /** Takes the newest entries of the log in commit order, with the values of their rows. */
-  learn(entries: readonly HistoryEntry[], tables: readonly OrderedRows[]): void {
-    for (const table of tables) {
-      const evidence = this.#evidenceOf(table);
-      for (const { id, key } of entries) {
-        const values = table.rows.get(id);
-        if (values === undefined || key === UNKNOWN_KEY) continue;
-        follow(evidence, key, { id, values });
-        evidence.recorded.set(key, { id, values });
-      }
-    }
-  }
-
-  /** Takes each page of the missing rows, in the order of the scan. */
-  async check(rows: readonly { readonly id: string; readonly key: string | null }[]): Promise<void> {
-    const { outbox, history, pipeline, isStrict } = this.#context;
-    const successions: (RowSuccession & { readonly key: string })[] = [];
-    for (const { id, key } of rows) {
-      // Keys beyond the limit are not tracked, so a pair must be assumed.
-      this.hasPair ||= this.#lastIds.size > MAX_KEYS || (key !== null && this.#lastIds.has(key));
-      // A row without a key is unordered, or is not delivered.
-      if (key === null || this.#lastIds.size > MAX_KEYS) continue;
-      successions.push({ id, key, previous: this.#lastIds.get(key) ?? null });
-      this.#lastIds.set(key, id);
-    }
-    if (successions.length === 0) return;
-    this.#problem ??= await outbox.orderProblem(successions, isStrict);
-    const ids = [...new Set(successions.flatMap(({ id, previous }) => [previous ?? id, id]))];
-    const tables = await outbox.orderValues(ids);
-    const recorded = this.#followsHistory && tables.length > 0 ? await history.lookUp(pipeline, ids) : null;
-    for (const table of tables) {
-      const evidence = this.#evidenceOf(table);
-      for (const { id, key, previous } of successions) {
-        const [values, earlier] = [table.rows.get(id), table.rows.get(previous ?? '')];
-        if (values === undefined) continue;
-        if (previous === null && recorded?.has(id) === false) follow(evidence, key, { id, values });
-        if (previous === null || earlier === undefined) continue;
-        evidence.hasMissingPair = true;
-        noteInversions(evidence.disagrees, { id: previous, values: earlier }, { id, values });
-      }
-    }
-  }
-
-  /** The sort columns that are known not to follow commit order, in the tables that have another column to use instead. */
-  get replaceable(): readonly { readonly table: string; readonly column: string }[] {
-    return [...this.#tables].flatMap(([table, { columns, contradicted, hasMissingPair }]) => {
-      const usable = hasMissingPair ? columns.findIndex(({ name }) => !contradicted.has(name)) : 0;
-      return columns.slice(0, Math.max(0, usable)).map(({ name }) => ({ table, column: name }));
-    });
-  }
-
-  /** Sentences that say why the order is unknown, and how to establish it. Null if it is known. */
+  /** A sentence with two ids and no other values. Null if the order of all rows is known. */
   get problem(): string | null {
-    if (this.#lastIds.size > MAX_KEYS)
-      return `The missing rows have more than ${String(MAX_KEYS)} keys, too many to check their order.`;
-    return this.#problem ?? this.columnProblem;
+    return this.#ofPair ?? (this.#hasPair ? this.#ofAll : null);
   }
 
-  /** The part of `problem` that concerns a whole column, and not the rows of one key. */
-  get columnProblem(): string | null {
-    return [...this.#tables].map(([table, evidence]) => problemOf(table, evidence)).find(Boolean) ?? null;
+  /** A problem that concerns every key with several rows. */
+  get commonProblem(): string | null {
+    return this.#ofAll;
+  }
+
+  /** Takes the newest entries of the log, in commit order. */
+  async learn(outbox: CompleteOutbox, entries: readonly HistoryEntry[]): Promise<void> {
+    for (const table of await outbox.orderValues(entries.map(({ id }) => id)))
+      for (const { id, key } of entries) {
+        const rank = this.#rankOf(table, id);
+        if (rank === undefined || key === UNKNOWN_KEY) continue;
+        this.#ofAll ??= this.#contradiction(table, { id, key });
+        this.#recorded.set(key, { id, table: table.table, rank });
+      }
   }
 
   /**
-   * Describes two rows that the sort column and the creation time put in different orders. If the server assigns the
-   * sort column, this is only worth a warning: the creation time is usually that of the transaction's start, before it
-   * has locked the key.
+   * Takes the next page of a scan. Returns the problems that it has found, by key.
+   *
+   * @param after given if each row that this history lacks has committed after all that it has
    */
-  get dispute(): string | null {
-    return [...this.#tables].map(([table, evidence]) => disputeOf(table, evidence)).find(Boolean) ?? null;
+  async check(
+    outbox: CompleteOutbox,
+    rows: readonly Row[],
+    after?: { readonly history: HistoryStore; readonly pipeline: string },
+  ): Promise<ReadonlyMap<string, string>> {
+    const problems = new Map<string, string>();
+    for (const found of await outbox.orderValues(rows.map(({ id }) => id))) {
+      const { columns, counter, isOneOfSeveral = false } = found;
+      const table = { table: found.table, columns, counter, isOneOfSeveral, upTo: this.#upTo(found) };
+      for (const { id, key } of rows) {
+        const values = found.rows.get(id);
+        const problem = values === undefined ? null : this.add(table, { id, key, values });
+        if (problem !== null && key !== null) problems.set(key, problem);
+      }
+      const early =
+        this.#ofAll === null ? rows.filter((row) => this.#contradiction(found, row) !== null) : [];
+      if (after === undefined || early.length === 0) continue;
+      const recorded = await after.history.lookUp(
+        after.pipeline,
+        early.map(({ id }) => id),
+      );
+      const row = early.find(({ id }) => !recorded.has(id));
+      if (row !== undefined) this.#ofAll = this.#contradiction(found, row);
+    }
+    return problems;
   }
 
-  #evidenceOf({ table, columns }: OrderedRows): Evidence {
-    const evidence = this.#tables.get(table) ?? {
-      columns,
-      recorded: new Map<string, Row>(),
-      hasKnownPair: false,
-      hasMissingPair: false,
-      contradicted: new Map<string, string>(),
-      disagrees: new Map<string, string>(),
-    };
-    this.#tables.set(table, evidence);
-    return evidence;
+  /** Takes the next row. Returns why its order is unknown, or null. */
+  add(table: Table, { id, key, values }: Row & { readonly values: OrderValues }): string | null {
+    if (key === null || key.startsWith('unordered:')) return null;
+    const [previous, row] = [this.#last.get(key), { id, table, values }];
+    if (this.#last.size >= this.#forgetsAt) this.#forget(row);
+    if (this.#last.size < KEYS.most) this.#last.set(key, row);
+    else this.#ofAll ??= `The rows have more than ${String(KEYS.most)} keys, too many to check their order.`;
+    if (previous === undefined) return null;
+    this.#hasPair = true;
+    const reason = whyUnknown(previous, row);
+    const problem =
+      reason && `Rows ${previous.id} and ${id} of ${table.table} have the same key, and ${reason}.`;
+    this.#ofPair ??= problem;
+    return problem;
+  }
+
+  /** A row that precedes this one by a value that is not NULL also precedes all that follow, unless another table is to come. */
+  #forget(row: PlacedRow): void {
+    this.#hasPair = true;
+    if (row.table.isOneOfSeveral !== true)
+      for (const [key, last] of this.#last)
+        if (!last.values.includes(null) && whyUnknown(last, row) === null) this.#last.delete(key);
+    this.#forgetsAt = Math.max(KEYS.usual, 2 * this.#last.size);
+  }
+
+  #upTo({ table }: TableOrder): bigint {
+    return this.#boundaries.get(table)?.upTo ?? 0n;
+  }
+
+  /** Undefined unless the first column of the order has a number or a time. */
+  #rankOf(table: OrderedRows, id: string): bigint | undefined {
+    if (table.rankedBy !== table.columns[0] || !table.rows.has(id)) return undefined;
+    const rank = table.ranks.get(id);
+    if (table.rankedBy !== table.counter) return rank;
+    return rank !== undefined && rank > this.#upTo(table) ? rank : 0n;
+  }
+
+  /** Compares a row with the last recorded one of its key, which has committed before it. */
+  #contradiction(table: OrderedRows, { id, key }: Row): string | null {
+    const [earlier, rank] = [this.#recorded.get(key ?? UNKNOWN_KEY), this.#rankOf(table, id)];
+    if (earlier?.table !== table.table || rank === undefined || rank >= earlier.rank) return null;
+    return `Rows ${earlier.id} and ${id} of ${table.table} have the same key and committed in this order, but ${table.rankedBy ?? ''} sorts them the other way.`;
   }
 }
 
-/** Compares a row with the last recorded row of its key, which is known to have committed before it. */
-function follow(evidence: Evidence, key: string, row: Row): void {
-  const earlier = evidence.recorded.get(key);
-  if (earlier === undefined) return;
-  evidence.hasKnownPair = true;
-  noteInversions(evidence.contradicted, earlier, row);
-}
-
-function noteInversions(found: Map<string, string>, first: Row, second: Row): void {
-  for (const [column, value] of Object.entries(second.values))
-    if (value < (first.values[column] ?? value) && !found.has(column))
-      found.set(column, `${first.id} and ${second.id}`);
-}
-
-function problemOf(table: string, evidence: Evidence): string | null {
-  const { columns, contradicted, hasKnownPair, hasMissingPair } = evidence;
-  const [column, ...others] = columns;
-  if (column === undefined || !hasMissingPair) return null;
-  const rows = contradicted.get(column.name);
-  if (rows !== undefined)
-    return `Rows ${rows} of ${table} have the same key and committed in this order, but ${column.name} sorts them the other way. ${REMEDY}`;
-  if (column.isPresumed) return null;
-  const dispute = disputeOf(table, evidence);
-  if (dispute !== null || hasKnownPair || others.some(({ name }) => !contradicted.has(name))) return dispute;
-  return `The application assigns ${column.name} in ${table}, and no delivered rows show that it follows commit order. ${REMEDY}`;
-}
-
-function disputeOf(table: string, { columns, contradicted, disagrees }: Evidence): string | null {
-  const [column, ...others] = columns;
-  const other = others.find(({ name }) => !contradicted.has(name))?.name ?? '';
-  const rows = disagrees.get(other);
-  return rows === undefined
-    ? null
-    : `Rows ${rows} of ${table} have the same key, and ${column?.name ?? ''} and ${other} disagree about their order. ${REMEDY}`;
+/** Why it is unknown whether the first row was inserted first, although it sorts first; null if it is known. */
+function whyUnknown(first: PlacedRow, second: PlacedRow): string | null {
+  const { table, columns, counter, upTo } = second.table;
+  if (first.table.table !== table) return `the first is in another table, ${first.table.table}`;
+  for (const [index, column] of columns.entries()) {
+    const [one = null, other = null] = [first.values[index], second.values[index]];
+    if (one === other && one !== null) continue;
+    if (column !== counter) return one === null || other === null ? `one has NULL in ${column}` : null;
+    const isCounted = other !== null && (upTo === 0n || BigInt(other) > upTo);
+    return isCounted ? null : `may both be older than the counter ${column}`;
+  }
+  if (columns.length === 0) return 'no column gives their order';
+  return columns.at(-1) === counter && second.values.at(-1) === '0'
+    ? `are both older than the counter ${counter}`
+    : `the same ${columns.join(', ')}`;
 }

@@ -13,10 +13,11 @@ import {
 } from '@strandline/core';
 import { loadProgress, PipelineError, repairPosition, type PipelineConfig } from '@strandline/delivery';
 import { RowOrder } from '../coverage/row-order.js';
+import { applyBoundaries } from '../history/boundaries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { Ledger } from '../ledger/ledger.js';
-import type { StartingLine } from '../ledger/records.js';
+import { ORDER_ACCEPTED, type StartingLine } from '../ledger/records.js';
 import { idsOf, recordBaseline } from '../repair/baseline.js';
 import { plannedRowChecksum, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { readIds } from '../repair/unread-ids.js';
@@ -24,6 +25,7 @@ import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from '../verify/context.js';
 import { amendLine, lineIn } from '../ledger/starting-line.js';
+import { unknownOrder } from './snapshot-order.js';
 
 /** Ids for each read of rows. */
 const PAGE = 500;
@@ -80,8 +82,9 @@ export async function checkRowsSinceSetup(
   const context = await openContext(config, signal, log);
   const join = new IdJoin();
   try {
+    const order = await orderFor(context);
     await findRows(context, join, line, await existingSlot(context));
-    const pages = plannedRows(context, join);
+    const pages = plannedRows(context, join, order);
     while ((await pages.next()).done !== true);
   } finally {
     await Promise.all([join.close(), context.outbox.close()]);
@@ -187,13 +190,14 @@ async function storePlan(context: VerifyContext, line: StartingLine, start: Offs
   const [{ lists, pipeline }, { watermark }] = [context, start];
   const join = new IdJoin();
   try {
+    const order = await orderFor(context);
     if ((await findRows(context, join, line, start)) === 0) {
       await recordBaseline(context, line);
       return watermark;
     }
     const plan = new RepairPlan(lists, pipeline);
     await plan.begin();
-    const size = await plan.write(plannedRows(context, join));
+    const size = await plan.write(plannedRows(context, join, order));
     await (await HistoryNotes.read(lists, pipeline)).setGap(plan.id, { state: 'compared', plan: plan.id });
     await recordBaseline(context, line);
     await plan.finish(size);
@@ -203,33 +207,33 @@ async function storePlan(context: VerifyContext, line: StartingLine, start: Offs
   }
 }
 
-/** Throws if two rows of one key have no order. */
-async function* plannedRows(context: VerifyContext, join: IdJoin): AsyncGenerator<readonly PlannedRow[]> {
-  const order = new RowOrder(context, false);
+/** Call it before the scan. Null if an operator has accepted the order. */
+async function orderFor({ outbox, lists, pipeline }: VerifyContext): Promise<RowOrder | null> {
+  const boundaries = await applyBoundaries(outbox, lists, pipeline);
+  return (await Ledger.read(lists, pipeline)).has(ORDER_ACCEPTED) ? null : new RowOrder(boundaries);
+}
+
+/** Throws if two rows of one key have no known order. */
+async function* plannedRows(
+  context: VerifyContext,
+  join: IdJoin,
+  order: RowOrder | null,
+): AsyncGenerator<readonly PlannedRow[]> {
   for await (const ids of join.unmatched(PAGE)) {
     const planned = new Map<string, string>();
     for await (const [page] of rowsWithIds(context.outbox, ids)) {
       context.signal.throwIfAborted();
       const rows = page.filter((row) => row !== null);
-      await order.check(rows.map((row) => ({ id: row.id, key: keyOf(row, context.config) })));
+      const keyed = rows.map((row) => ({ id: row.id, key: keyOf(row, context.config) }));
+      await order?.check(context.outbox, keyed);
       for (const row of rows) planned.set(row.id, plannedRowChecksum(row));
     }
     // A row that was deleted meanwhile stays in the plan, whose delivery reports it.
     yield ids.map((id) => ({ id, mark: planned.get(id) ?? '' }));
   }
-  const problem = order.hasPair ? order.problem : null;
-  if (problem === null) return;
-  // The history has no events yet against which the sort column could be checked, so it is trusted, as in a start
-  // snapshot.
-  if (problem === order.columnProblem) {
-    context.log.warn({ problem }, 'the rows since the set-up may not be in commit order');
-    return;
-  }
-  throw new PipelineError(
-    'PIPELINE_CONFIG',
-    `The rows that were written since the set-up cannot be delivered in order. ${problem}`,
-    "To accept the order of outbox.snapshotOrder, give the source start: 'snapshot'. To skip these rows, give it start: 'now'. On MySQL and MariaDB the option is firstStart.",
-  );
+  const problem = order?.problem ?? null;
+  if (problem !== null)
+    throw unknownOrder('The rows since the set-up', problem, context.outbox.order, context.pipeline);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { lastResort, sentenceFrom } from '../replay/report/advice.js';
+import { inAcceptedOrder, lastResort, sentenceFrom } from '../replay/report/advice.js';
 import type { LogReader, OutboxEvent, Position } from '@strandline/core';
 import {
   decodePosition,
@@ -61,7 +61,7 @@ export class KeyRanges {
     if (keys.size === 0) return;
     const timeline = this.#timeline;
     const { start, isOrigin } = this.#settings;
-    const { fromTable, mode } = this.#replay.request;
+    const { fromTable, mode, acceptOrder } = this.#replay.request;
     const at = decodePosition(start.after);
     const after =
       at.kind === 'older row'
@@ -80,6 +80,7 @@ export class KeyRanges {
         isStrict: mode === 'rebuild',
         keys,
         keptUntil: until,
+        acceptOrder,
       };
       const older = await judgeOlderEvents(timeline, range);
       await older.rows?.join.close();
@@ -118,6 +119,10 @@ export class KeyRanges {
     const known = this.#omissionsOf(key).filter((omission) => isMissing(omission, mode));
     if (known.length === 0) return null;
     if (known.every(({ cause }) => cause === 'rows left out')) return HAS_OLDER_ROWS;
+    if (mode === 'rebuild' && known.every(({ cause }) => cause === 'order unknown'))
+      return [...known.map(sentenceOf), inAcceptedOrder(key, this.#replay.request.handlerName).remedy].join(
+        ' ',
+      );
     return [
       ...known.map(sentenceOf),
       ...(mode === 'rebuild' && !allowIncomplete ? [lastResort(name).remedy] : []),

@@ -229,7 +229,19 @@ export type HorizonState = NonNullable<NoteOf<typeof HORIZON>>;
 export type Undelivered = NonNullable<HorizonState['undelivered']>;
 export type Horizon = NonNullable<HorizonState['horizon']>;
 
+/**
+ * One page with each table that has a counter, its name, and its boundary. See `history/boundaries.ts`. It has no note, so that it
+ * costs no reader of the notes. `setup` and the owner, 0.8.0.
+ */
+export const BOUNDARIES = kind('boundaries', { item: json(z.tuple([text, text, integer])) });
+
 // A first start.
+
+/**
+ * An empty note: an operator has accepted the order of the start snapshot, or of the rows since the set-up. The first session that
+ * begins after those removes it. `setup`, 0.8.0.
+ */
+export const ORDER_ACCEPTED = kind('order accepted', { note: TEXT });
 
 const line = z.object({
   /** As the config names them. */

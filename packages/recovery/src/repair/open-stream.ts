@@ -48,8 +48,7 @@ export async function openStream(
     const remaining = size - after.row;
     if (plan.start !== null) log.info({ remaining, from: plan.start.note.pipeline }, 'catching up');
     else if (outbox === null) throw planLost(after);
-    else
-      log.info({ remaining, order: outbox.order }, 'delivering missing rows, whose commit order is unknown');
+    else log.info({ remaining, order: outbox.order }, 'delivering missing rows from the table');
     const parks = config.onUndeliverable === 'park';
     const allowsIncomplete = config.startFrom?.allowIncomplete === true;
     const reused = new ReusedIds(plan, (position) =>

@@ -98,6 +98,7 @@ export class ReplayRecovery {
       to,
       type,
       allowIncomplete,
+      ...(note.acceptOrder === true && { acceptOrder: true }),
       fromTable,
       key: several ? undefined : key,
     };

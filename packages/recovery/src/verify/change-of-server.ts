@@ -252,8 +252,8 @@ async function sortedAfter(
   after: 'all' | 'one of its key',
 ): Promise<readonly MissingRow[]> {
   const tables = await outbox.orderValues([...rows, ...others].map(({ id }) => id));
-  return tables.flatMap(({ columns: [column], rows: values }) => {
-    const valueOf = (id: string): bigint | undefined => values.get(id)?.[column?.name ?? ''];
+  return tables.flatMap(({ ranks }) => {
+    const valueOf = (id: string): bigint | undefined => ranks.get(id);
     const sorted = others.flatMap(({ id, key }) =>
       valueOf(id) === undefined ? [] : { key, value: valueOf(id) ?? 0n },
     );

@@ -4,7 +4,7 @@ import {
   isReusableId,
   isUndeliverable,
   strandline,
-  warning,
+  type Boundaries,
   type HistoryEntry,
   type OffsetChange,
   type OutboxEvent,
@@ -21,7 +21,8 @@ import { IdJoin, type Reason } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { distinct, openGaps, type OpenGap } from '../coverage/gaps.js';
 import { verdictOf } from '../coverage/coverage.js';
-import { RowOrder } from '../coverage/row-order.js';
+import { applyBoundaries } from '../history/boundaries.js';
+import { NAME_THE_ORDER, RowOrder } from '../coverage/row-order.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
@@ -77,6 +78,7 @@ interface Read extends Pick<Compared, 'log' | 'gaps'> {
   readonly baseline: readonly BaselineList[];
   readonly isRetyped: boolean;
   readonly late: LateRows;
+  readonly boundaries: Boundaries;
   readonly counts: Record<Reason, number>;
 }
 
@@ -110,37 +112,14 @@ export class Comparison {
     this.#options = options;
   }
 
-  /**
-   * Begins again if the rows turn out to be sorted by the wrong column.
-   *
-   * @param restarted the checked offset, and the start of a new log that replaces what follows it
-   */
+  /** @param restarted the checked offset, and the start of a new log that replaces what follows it */
   async run(onMissing: VerifyOptions['onMissing'], restarted?: Restarted): Promise<Compared> {
-    const { outbox, log } = this.#context;
-    for (;;) {
-      const read = (await this.#readRecent(restarted)) ?? (await this.#read(restarted));
-      const { replaceable, problem, dispute } = await this.#checkOrder(read);
-      if (replaceable.length === 0 || outbox.avoid === undefined) {
-        if (problem === null && dispute !== null)
-          log.warn(
-            {
-              dispute,
-              ...warning(
-                'PIPELINE_CONFIG',
-                'If it does, set outbox.snapshotOrder to columns that give the order of the rows.',
-              ),
-            },
-            'a repair follows the counter; check that the application takes no ids in blocks',
-          );
-        return { ...(await this.#judge(read, onMissing)), orderProblem: problem };
-      }
-      log.info(
-        { columns: replaceable },
-        'these columns do not follow commit order; comparing again without them',
-      );
-      for (const { table, column } of replaceable) await outbox.avoid(table, column);
-      await this.#forget();
-    }
+    const read = (await this.#readRecent(restarted)) ?? (await this.#read(restarted));
+    const orderProblem = await this.#checkOrder(read);
+    const { report, ...judged } = await this.#judge(read, onMissing);
+    const risk = `${orderProblem ?? ''} ${NAME_THE_ORDER} Otherwise a repair delivers them in the order of ${report.order}.`;
+    const risks = orderProblem === null ? report.risks : [...report.risks, risk];
+    return { ...judged, report: { ...report, risks }, orderProblem };
   }
 
   /** Whether delivery is waiting for this comparison. Only then may it use the horizon. */
@@ -210,6 +189,7 @@ export class Comparison {
     // Fail early if there is no usable offset or baseline, to save a useless scan. Both are checked again below.
     await loadOffset(context);
     const earlier = await loadBaseline(context);
+    const boundaries = await applyBoundaries(context.outbox, context.lists, context.pipeline);
     const { found, counts } = await searchRows(context, this.#join, {
       rows: this.#recentRows?.scan() ?? this.scan(),
       onRows: (ids) => {
@@ -227,13 +207,13 @@ export class Comparison {
     // urgent comparison reports that count.
     counts.delivered += this.#recentRows?.older.rows ?? 0;
     this.#erasures = new Erasures(context.config, found.log.offset.identity);
-    return { ...found, counts, isRetyped: rowTypes.replaces(this.#knownTypes) };
+    return { ...found, counts, boundaries, isRetyped: rowTypes.replaces(this.#knownTypes) };
   }
 
   async #addStored(
     log: RemainingLog,
     earlier: readonly BaselineList[],
-  ): Promise<Omit<Read, 'counts' | 'isRetyped'>> {
+  ): Promise<Omit<Read, 'counts' | 'boundaries' | 'isRetyped'>> {
     const context = this.#context;
     const { gap } = log;
     if (gap === null)
@@ -277,13 +257,13 @@ export class Comparison {
     return { log, gaps, hasGap, isStrict, baseline, late };
   }
 
-  async #checkOrder({ log, gaps }: Read): Promise<RowOrder> {
-    const order = new RowOrder(this.#afterRead, log.gap !== null && gaps.every(({ isCovered }) => isCovered));
-    const { recent } = this;
-    const tables = await this.#context.outbox.orderValues(recent.map(({ id }) => id));
-    order.learn(recent, tables);
-    for await (const rows of this.missing()) await order.check(rows);
-    return order;
+  async #checkOrder({ log, gaps, boundaries }: Read): Promise<string | null> {
+    const [context, order] = [this.#afterRead, new RowOrder(boundaries)];
+    const followHistory = log.gap !== null && gaps.every(({ isCovered }) => isCovered);
+    await order.learn(context.outbox, this.recent);
+    for await (const rows of this.missing())
+      await order.check(context.outbox, rows, followHistory ? context : undefined);
+    return order.problem;
   }
 
   #count(records: number, reading: 'table' | 'history'): void {

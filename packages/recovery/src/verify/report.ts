@@ -50,7 +50,7 @@ export interface VerifyReport {
   readonly changed?: number;
   /** The first 100 missing rows. `onMissing` gets all of them. */
   readonly missingRows: readonly MissingRow[];
-  /** The columns that missing rows are listed and repaired by. Their commit order is unknown. */
+  /** The columns that missing rows are listed and repaired by. `risks` says so if that may not be their order. */
   readonly order: string;
   readonly gap: LogGap | null;
   /** Sentences that say why a repair needs confirmation. Empty if it does not. */

@@ -27,7 +27,7 @@ export async function whyUnusable(
 /** The condition that keeps a gap from being repaired without an operator; null if there is none. */
 export async function whyUnsafe(
   context: VerifyContext,
-  { report, log, gaps, gapDoubts, orderProblem }: Compared,
+  { report, log, gaps, gapDoubts }: Compared,
 ): Promise<string | null> {
   const { gap, missing, undeliverable, risks } = report;
   if (gap?.kind === 'unusable')
@@ -39,8 +39,9 @@ export async function whyUnsafe(
   if (risks.length > 0) return `It needs confirmation. ${risks.join(' ')}`;
   if (gaps.some(({ isCovered }) => !isCovered) && missing > 0)
     return 'The offset was moved past an earlier part of the log, whose rows a repair would deliver too.';
-  if (undeliverable > 0) return `${String(undeliverable)} of the missing rows cannot be turned into events.`;
-  return orderProblem && `It needs a column that gives the order of the missing rows. ${orderProblem}`;
+  return undeliverable > 0
+    ? `${String(undeliverable)} of the missing rows cannot be turned into events.`
+    : null;
 }
 
 /**

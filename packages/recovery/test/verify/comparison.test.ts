@@ -122,17 +122,17 @@ test.each<[string, string | null, readonly Act[]]>([
   ],
 ])('if %s, the objection to an unattended repair is: %s', async (_, objection, story) => {
   const context = await contextAfter(story);
-  const why = await whyUnsafe(context, { ...(await compared(context)), orderProblem: null });
+  const why = await whyUnsafe(context, await compared(context));
   expect(why).toEqual(objection && expect.stringContaining(objection));
 });
 
 test('an unattended repair also needs an order, deliverable rows, a lost log and an intact store', async () => {
   const context = await contextAfter(LOSES_LOG);
-  const safe = { ...(await compared(context)), orderProblem: null };
+  const safe = await compared(context);
   const { report, log } = safe;
   const why = (change: Partial<Compared>): Promise<string | null> =>
     whyUnsafe(context, { ...safe, ...change });
-  expect(await why({ orderProblem: 'Two rows tie.' })).toContain('Two rows tie.');
+  expect(await why({ report: { ...report, risks: ['Two rows tie.'] } })).toContain('Two rows tie.');
   expect(await why({ report: { ...report, undeliverable: 1 } })).toContain('cannot be turned into events');
   expect(await why({ report: { ...report, gap: { kind: 'unusable', code: '', problem: '' } } })).toContain(
     'for an operator to decide',

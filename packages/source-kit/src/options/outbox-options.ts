@@ -43,8 +43,8 @@ export interface OutboxTableOptions {
   /** More columns for `event.columns`, as text. */
   readonly columns?: readonly string[];
   /**
-   * The columns by which `start: 'snapshot'` orders the existing rows. Default: the id, if it is an integer.
-   * A table does not record commit order, so choose the columns that approximate it best.
+   * The columns that give the order of a key's rows, for a start snapshot, a repair or a rebuild from the table. Name only columns
+   * whose values are assigned while the key is locked. Default: a version within the key, or else a counter.
    */
   readonly snapshotOrder?: readonly string[];
   /**

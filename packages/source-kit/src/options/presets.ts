@@ -39,8 +39,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     type: 'type',
     payload: 'payload',
     headers: 'headers',
-    // Ids follow insertion order only within one process, and not at all if the server generates them.
-    snapshotOrder: ['created_at'],
   },
   axon: {
     table: 'domain_event_entry',
@@ -51,7 +49,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     payload: 'payload',
     payloadFormat: 'auto',
     headers: 'meta_data',
-    snapshotOrder: ['global_index'],
   },
   cap: {
     table: 'cap.published',
@@ -70,7 +67,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     payload: 'payload',
     payloadFormat: 'json',
     headers: 'headers',
-    snapshotOrder: ['creation_time'],
   },
   marten: {
     table: 'mt_events',
@@ -78,7 +74,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     key: 'stream_id',
     type: 'type',
     payload: 'data',
-    snapshotOrder: ['seq_id'],
   },
   masstransit: {
     table: 'OutboxMessage',
@@ -95,7 +90,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     // The whole document, because the serializer may be JSON or YAML.
     payload: { column: 'data', path: '$' },
     headers: { column: 'metadata', path: '$' },
-    snapshotOrder: ['id'],
   },
   'spring-modulith': {
     table: 'event_publication',
@@ -104,7 +98,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     type: 'event_type',
     payload: 'serialized_event',
     payloadFormat: 'json',
-    snapshotOrder: ['publication_date'],
   },
   'symfony-messenger': {
     table: 'messenger_messages',
@@ -120,7 +113,6 @@ export const PRESETS: Readonly<Record<OutboxPreset, Preset>> = {
     payload: 'payload',
     payloadFormat: 'auto',
     headers: 'metadata',
-    snapshotOrder: ['offset'],
   },
 };
 

@@ -1,18 +1,18 @@
-import { SNAPSHOT_PREFIX, type Position } from '@strandline/core';
+import { SNAPSHOT_PREFIX, type OrderValues, type Position } from '@strandline/core';
 import type { OutboxTable } from '../options/outbox-options.js';
 
 /** The position before the first row of the start snapshot. */
 export const SNAPSHOT_START: Position = 'snapshot:start';
 
 /** The position of a row of the start snapshot: its order values, which only the server can compare. */
-export function snapshotPosition(row: readonly string[]): Position {
+export function snapshotPosition(row: OrderValues): Position {
   return SNAPSHOT_PREFIX + JSON.stringify(row);
 }
 
 /** A parsed position in the start snapshot. `row` is null before the first row. */
 export interface SnapshotPosition {
   readonly kind: 'snapshot';
-  readonly row: readonly string[] | null;
+  readonly row: OrderValues | null;
 }
 
 /** Reads a position of the start snapshot; null for any other text. */
@@ -21,7 +21,7 @@ export function parseSnapshotPosition(text: Position): SnapshotPosition | null {
   if (!text.startsWith(SNAPSHOT_PREFIX)) return null;
   try {
     const row: unknown = JSON.parse(text.slice(SNAPSHOT_PREFIX.length));
-    const isRow = Array.isArray(row) && row.every((value) => typeof value === 'string');
+    const isRow = Array.isArray(row) && row.every((value) => typeof value === 'string' || value === null);
     return isRow ? { kind: 'snapshot', row } : null;
   } catch {
     return null;
@@ -32,12 +32,12 @@ export function parseSnapshotPosition(text: Position): SnapshotPosition | null {
 const MARK = '@table';
 
 /** The position of a row of the start snapshot. */
-export function rowPosition({ idPrefix }: OutboxTable, values: readonly string[]): Position {
+export function rowPosition({ idPrefix }: OutboxTable, values: OrderValues): Position {
   return snapshotPosition(idPrefix === undefined ? values : [MARK, idPrefix.slice(0, -1), ...values]);
 }
 
 /** The inverse of `rowPosition`. Null for the start of the snapshot, and for a position in the log. */
-export function rowValues({ idPrefix }: OutboxTable, position: Position): readonly string[] | null {
+export function rowValues({ idPrefix }: OutboxTable, position: Position): OrderValues | null {
   const row = parseSnapshotPosition(position)?.row ?? null;
   return idPrefix === undefined ? row : (row?.slice(2) ?? null);
 }

@@ -1,13 +1,13 @@
 import {
   addTallies,
   NO_ROWS,
+  type Boundaries,
   type HorizonOutbox,
   type OrderedRows,
   type OutboxEvent,
   type Position,
   type RecentPage,
   type RowReference,
-  type RowSuccession,
   type RowTally,
   type ScannedRows,
   type TableSize,
@@ -23,7 +23,7 @@ export type TableQueries = Pick<
   | 'hasRowsWithoutId'
   | 'ids'
   | 'scan'
-  | 'orderProblem'
+  | 'boundaries'
   | 'orderValues'
   | 'sizes'
   | 'stamps'
@@ -90,8 +90,13 @@ export class CombinedSession implements OutboxSession {
   async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {
     const found: OrderedRows[] = [];
     for await (const { prefix, queries, stored } of this.#byTable(ids))
-      for (const { rows, ...table } of await queries.orderValues(stored))
-        found.push({ ...table, rows: new Map([...rows].map(([id, values]) => [prefix + id, values])) });
+      for (const { rows, ranks, ...table } of await queries.orderValues(stored))
+        found.push({
+          ...table,
+          rows: prefixed(prefix, rows),
+          ranks: prefixed(prefix, ranks),
+          isOneOfSeveral: true,
+        });
     return found;
   }
 
@@ -147,23 +152,11 @@ export class CombinedSession implements OutboxSession {
     return tally;
   }
 
-  /** A scan reads one table after another, so the order of a key whose rows are in several tables is unknown. */
-  async orderProblem(rows: readonly RowSuccession[], isStrict?: boolean): Promise<string | null> {
-    const tables = await this.#options.tables();
-    const groups = new Map<string, RowSuccession[]>();
-    for (const { id, previous } of rows) {
-      const prefix = prefixOf(id, tables);
-      if (previous !== null && prefixOf(previous, tables) !== prefix)
-        return `Rows ${previous} and ${id} have the same key in different tables, so their order is unknown. Give each table keys of its own.`;
-      const group = groups.get(prefix) ?? [];
-      groups.set(prefix, group);
-      group.push({ id: id.slice(prefix.length), previous: previous?.slice(prefix.length) ?? null });
-    }
-    for (const [prefix, group] of groups) {
-      const problem = (await tables.get(prefix)?.().orderProblem?.(group, isStrict)) ?? null;
-      if (problem !== null) return problem;
-    }
-    return null;
+  async boundaries(recorded: Boundaries): Promise<Boundaries> {
+    const found = [];
+    for (const open of (await this.#options.tables()).values())
+      found.push(...(await open().boundaries(recorded)));
+    return new Map(found);
   }
 
   logEnd(): Promise<Position> {
@@ -186,6 +179,10 @@ export class CombinedSession implements OutboxSession {
       if (open !== undefined) yield { prefix, queries: open(), stored };
     }
   }
+}
+
+function prefixed<Value>(prefix: string, byId: ReadonlyMap<string, Value>): Map<string, Value> {
+  return new Map([...byId].map(([id, value]) => [prefix + id, value]));
 }
 
 /** Both the name of the table and the stored id may contain colons. */

@@ -48,7 +48,10 @@ export function knownOrder(
   const found = { counter: counter ?? null, proposed: [] };
   if (outbox.snapshotOrder !== undefined) {
     const given = outbox.snapshotOrder.map((name) => named(table.columns, name)?.name ?? name);
-    const breaksTies = counter !== undefined && !given.includes(id?.name ?? '');
+    const isUnique = [[id?.name ?? ''], ...table.uniqueKeys].some((key) =>
+      key.every((name) => given.includes(name)),
+    );
+    const breaksTies = counter !== undefined && !isUnique;
     return {
       ...found,
       basis: 'snapshotOrder',

@@ -1,13 +1,7 @@
-import type { OrderedRows, TableSize, TableStamp } from '@strandline/core';
+import type { Boundaries, Boundary, OrderedRows, TableSize, TableStamp } from '@strandline/core';
 import { describeField } from '../options/outbox-field.js';
 import { hasIdPath, type OutboxTable } from '../options/outbox-options.js';
-import { insertionOrder, named } from './insertion-order.js';
-import { isCreationTime, type OrderCandidate } from './known-order.js';
-
-interface OrderColumn extends OrderCandidate {
-  /** Its default is a counter that hands out one value at a time. */
-  readonly isAssigned: boolean;
-}
+import { isCreationTime, type KnownOrder, type OrderCandidate } from './known-order.js';
 
 /** A row's id, and then the texts of the columns that were asked for. Times are in UTC. */
 type Texts = readonly [id: string | null, ...values: (string | null)[]];
@@ -16,8 +10,8 @@ type Texts = readonly [id: string | null, ...values: (string | null)[]];
 export interface OrderedTable {
   readonly table: string;
   readonly outbox: Pick<OutboxTable, 'id' | 'idPrefix' | 'snapshotOrder' | 'selectors'>;
-  readonly columns: readonly OrderColumn[];
-  readonly avoided: readonly string[];
+  readonly columns: readonly OrderCandidate[];
+  readonly known: KnownOrder;
   read(columns: readonly string[], ids: readonly string[]): Promise<readonly Texts[]>;
   estimateRows(): Promise<number>;
   /** The statement that would index the id column; null if an index serves it. */
@@ -26,32 +20,47 @@ export interface OrderedTable {
 
 /** `OutboxReader.orderValues` for one table. */
 export async function orderedRows(ordered: OrderedTable, ids: readonly string[]): Promise<OrderedRows> {
-  const { table, outbox } = ordered;
-  const columns = alternatives(ordered);
-  const names = columns.map(({ name }) => name);
-  const rows = new Map<string, Record<string, bigint>>();
-  for (const [id, ...texts] of names.length === 0 ? [] : await ordered.read(names, ids)) {
-    const values: Record<string, bigint> = {};
-    for (const [index, name] of names.entries()) {
-      const value = orderValue(texts[index] ?? null);
-      if (value !== null) values[name] = value;
-    }
-    rows.set(id ?? '', values);
+  const { table, outbox, known } = ordered;
+  const { basis, columns, counter } = known;
+  const id = ordered.columns.find(({ name, kind }) => name === outbox.id && kind === 'integer');
+  const rankedBy =
+    (basis === 'snapshotOrder' ? columns[0] : counter) ??
+    (id ?? ordered.columns.find(isCreationTime))?.name ??
+    null;
+  const [rows, ranks] = [new Map<string, Texts[number][]>(), new Map<string, bigint>()];
+  for (const [found, ...texts] of await ordered.read(
+    [...columns, ...(rankedBy === null ? [] : [rankedBy])],
+    ids,
+  )) {
+    const rank = orderValue(texts[columns.length] ?? null);
+    rows.set(found ?? '', texts.slice(0, columns.length));
+    if (rank !== null) ranks.set(found ?? '', rank);
   }
-  const isPresumed = (column: OrderColumn): boolean =>
-    column.isAssigned || isCreationTime(column) || outbox.snapshotOrder !== undefined;
-  return { table, rows, columns: columns.map((one) => ({ name: one.name, isPresumed: isPresumed(one) })) };
+  return { table, columns, counter, rows, rankedBy, ranks };
 }
 
-/** The column that a scan sorts by, then the one that would take its place, and so on. `snapshotOrder` has no replacement. */
-function alternatives({ outbox, columns, avoided }: OrderedTable): readonly OrderColumn[] {
-  const found: OrderColumn[] = [];
-  for (;;) {
-    const left = columns.filter((column) => !avoided.includes(column.name) && !found.includes(column));
-    const next = named(left, insertionOrder(outbox, left).columns[0] ?? '');
-    if (next === undefined || next.kind === 'other') return found;
-    found.push(next);
-  }
+/**
+ * `OutboxReader.boundaries` for one table.
+ *
+ * @param highest finds the highest value that a migration may have given to an older row, or 0
+ */
+export async function boundaryOf(
+  { table, known: { counter } }: Pick<OrderedTable, 'table' | 'known'>,
+  recorded: Boundaries,
+  highest: (counter: string) => Promise<bigint>,
+): Promise<Boundary | null> {
+  if (counter === null) return null;
+  const earlier = recorded.get(table);
+  if (earlier?.counter !== counter) return { counter, upTo: await highest(counter) };
+  // The values start over after a `TRUNCATE`.
+  const now = earlier.upTo === 0n ? 0n : await highest(counter);
+  return { counter, upTo: now < earlier.upTo ? now : earlier.upTo };
+}
+
+/** The term of an `ORDER BY` for a column. It is NULL in the rows that may be older than a counter. */
+export function sortTerm(name: string, sqlName: string, boundary: Boundary | null = null): string {
+  const isBounded = boundary?.counter === name && boundary.upTo > 0n;
+  return isBounded ? `case when ${sqlName} > ${String(boundary.upTo)} then ${sqlName} end` : sqlName;
 }
 
 /** One table of `OutboxReader.sizes`. */
@@ -67,10 +76,11 @@ export async function tableSize(ordered: OrderedTable): Promise<TableSize> {
 
 /** One table of `StampedOutbox.stamps`. */
 export function tableStamp(
-  { table, outbox, columns }: OrderedTable,
+  { table, outbox, known }: OrderedTable,
   found: Pick<TableStamp, 'identity' | 'storage' | 'now'>,
 ): TableStamp {
-  const { columns: order, canTie } = insertionOrder(outbox, columns);
+  const { columns: order, counter } = known;
+  const canTie = known.basis !== 'version' && !order.some((name) => name === counter || name === outbox.id);
   const idField = describeField({ column: outbox.id, ...outbox.selectors?.id });
   return { table, idPrefix: outbox.idPrefix ?? '', idField, order, canTie, ...found };
 }

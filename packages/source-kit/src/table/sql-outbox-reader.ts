@@ -2,6 +2,7 @@ import {
   invariant,
   NO_ROWS,
   StrandlineError,
+  type Boundaries,
   type HorizonOutbox,
   type RecentPage,
   type RowTally,
@@ -13,13 +14,9 @@ import {
   type OutboxReader,
   type Position,
   type RowReference,
-  type RowSuccession,
   type ScannedRows,
 } from '@strandline/core';
 import { PageMeter } from './page-meter.js';
-
-/** By table, the columns that must not give the order. */
-export type Avoided = ReadonlyMap<string, readonly string[]>;
 
 /** Asked for each row as it arrives, and again if more of its content is loaded. A row that is refused must not be held. */
 export type KeepsRow = (id: string, bytes: number) => boolean;
@@ -28,7 +25,6 @@ export type KeepsRow = (id: string, bytes: number) => boolean;
 export interface OutboxSession extends StampedOutbox, Partial<HorizonOutbox> {
   readonly table: string;
   readonly order: string;
-  readonly orderProblem?: OutboxReader['orderProblem'];
   /** For each row that was found and kept, by its exact id, a function that makes its event. */
   rows(
     ids: readonly string[],
@@ -39,6 +35,7 @@ export interface OutboxSession extends StampedOutbox, Partial<HorizonOutbox> {
   /** May include ids that the server considers equal to a requested one. */
   ids(ids: readonly string[]): Promise<readonly string[]>;
   orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]>;
+  boundaries(recorded: Boundaries): Promise<Boundaries>;
   sizes(): Promise<readonly TableSize[]>;
   readonly scan: OutboxReader['scan'];
   readonly hiddenTables?: OutboxReader['hiddenTables'];
@@ -55,7 +52,7 @@ export interface ConnectedOutbox {
 
 interface OutboxDriver {
   /** @param givesWay see `HorizonOutbox.giveWay` */
-  connect(avoided: Avoided, givesWay: boolean): Promise<ConnectedOutbox>;
+  connect(boundaries: Boundaries, givesWay: boolean): Promise<ConnectedOutbox>;
   /** Turns a client library's error into the source's, or a promise of it. */
   explain(error: unknown): unknown;
   readonly signal: AbortSignal;
@@ -68,7 +65,7 @@ interface OutboxDriver {
 export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutbox {
   readonly table: string;
   order: string;
-  readonly #avoided = new Map<string, readonly string[]>();
+  #boundaries: Boundaries = new Map();
   readonly #meter = new PageMeter();
   readonly #driver: OutboxDriver;
   readonly #closing = new AbortController();
@@ -122,18 +119,21 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
     return ids.filter((id) => found.has(id));
   }
 
-  orderProblem(rows: readonly RowSuccession[], isStrict?: boolean): Promise<string | null> {
-    return this.#query(async (session) => (await session.orderProblem?.(rows, isStrict)) ?? null);
-  }
-
   orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]> {
     return ids.length === 0 ? Promise.resolve([]) : this.#query((session) => session.orderValues(ids));
   }
 
-  async avoid(table: string, column: string): Promise<void> {
-    this.#avoided.set(table, [...(this.#avoided.get(table) ?? []), column]);
-    await this.#disconnect();
-    this.order = await this.#query((session) => Promise.resolve(session.order));
+  async boundaries(recorded: Boundaries): Promise<Boundaries> {
+    const found = await this.#query((session) => session.boundaries(recorded));
+    const changesOrder = [...found.values(), ...this.#boundaries.values()].some(
+      (one) => (one?.upTo ?? 0n) > 0n,
+    );
+    this.#boundaries = found;
+    if (changesOrder) {
+      await this.#disconnect();
+      this.order = await this.#query((session) => Promise.resolve(session.order));
+    }
+    return found;
   }
 
   sizes(): Promise<readonly TableSize[]> {
@@ -222,7 +222,7 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
 
   async #connected(): Promise<ConnectedOutbox> {
     this.#signal.throwIfAborted();
-    this.#connection ??= await this.#driver.connect(this.#avoided, this.#givesWay);
+    this.#connection ??= await this.#driver.connect(this.#boundaries, this.#givesWay);
     this.#signal.throwIfAborted();
     return this.#connection;
   }

@@ -65,8 +65,10 @@ function sortedIds(world: World): string[] {
 function orderValues(world: World, ids: readonly string[]): OrderedRows {
   const name = world.scenario.setup.orderedBy;
   const found = ids.flatMap((id) => world.database.contents.table.get(id) ?? []);
-  const rows = new Map(found.map((row) => [row.id, { [name]: BigInt(valueOf(world, row)) }]));
-  return { table: TABLE, columns: [{ name, isPresumed: true }], rows };
+  const rows = new Map(found.map((row) => [row.id, [String(valueOf(world, row))]]));
+  const ranks = new Map(found.map((row) => [row.id, BigInt(valueOf(world, row))]));
+  // The id is a counter, and the time is named in `snapshotOrder`.
+  return { table: TABLE, columns: [name], counter: name === 'id' ? name : null, rows, rankedBy: name, ranks };
 }
 
 /** Every row is old enough. As on MySQL, the server does not know its readers. */

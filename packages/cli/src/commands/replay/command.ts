@@ -66,6 +66,7 @@ export function addRebuild(program: Command, runner: CommandRunner): void {
   withSelection(command.description('clear a projection, or some of its keys, and build it again'))
     .option('--from-table', 'begin with the outbox rows that are older than the history (the default)')
     .option('--allow-incomplete', 'also clear keys that lack events, and lose the effects of those')
+    .option('--accept-order', 'deliver rows that are older than the history even if their order is unknown')
     .option('--dry-run', 'show the plan, and change nothing')
     .addHelpText('after', REBUILD_HELP)
     .action((options: RebuildCommandOptions) => run(runner, 'rebuild', options, rebuild));
@@ -85,6 +86,7 @@ export function addReplay(program: Command, runner: CommandRunner): void {
       'with --from earliest: begin with the outbox rows that are older than the history',
     )
     .option('--allow-incomplete', 'replay even if the range lacks events')
+    .option('--accept-order', 'deliver rows that are older than the history even if their order is unknown')
     .option('--dry-run', 'show the plan, and call no handler')
     .addHelpText('after', HELP)
     .action((options: ReplayCommandOptions) => run(runner, 'replay', options, replay));

@@ -18,6 +18,7 @@ export interface RebuildCommandOptions extends PipelineFlags, KeyFlags {
   readonly restart?: true;
   readonly dryRun?: true;
   readonly allowIncomplete?: true;
+  readonly acceptOrder?: true;
   readonly fromTable?: true;
   readonly yes?: true;
 }
@@ -65,6 +66,7 @@ export async function selectionOf(
     ...(as !== undefined && { as }),
     ...(restart && { restart }),
     ...(allowIncomplete && { allowIncomplete }),
+    ...(options.acceptOrder && { acceptOrder: true }),
     ...(fromTable && { fromTable }),
     ...(keys && { keys }),
     ...(keysFile !== undefined && { keysFile }),
@@ -91,6 +93,7 @@ export function commandOf(options: AnyCommandOptions): string {
   const flags: readonly (readonly [string, true | undefined])[] = [
     ['--from-table', options.fromTable],
     ['--allow-incomplete', options.allowIncomplete],
+    ['--accept-order', options.acceptOrder],
     ['--json', json],
     ['--yes', yes],
   ];

@@ -9,10 +9,9 @@ Compares the outbox table with the history and the dead letters, and lists the c
 It changes nothing, and is exact even while the pipeline and the application are running.
 
 --repair delivers those rows through the pipeline's handler, and exits. Stop the pipeline first. After a lost slot, a purged
-binlog or a move to another server, it also sets the position for the next start. The commit order of missing rows is
-unknown: the output names the columns used to order them. The same command, or the next start, resumes an interrupted
-repair. It asks for confirmation before it abandons a log that still exists, and if it may deliver a row twice or after
-newer events of its key.
+binlog or a move to another server, it also sets the position for the next start. The same command, or the next start,
+resumes an interrupted repair. It asks for confirmation before it abandons a log that still exists, if two rows of one key
+have no known order, and if it may deliver a row twice or after newer events of its key.
 
 --failover declares first that this database has replaced the one at another address from which the pipeline's offset is being
 saved. It stops the processes there, and keeps them from starting again. It asks for confirmation. Never run it on a copy.

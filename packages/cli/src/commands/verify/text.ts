@@ -38,11 +38,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
           `Refused ${amount(reformatted.refused, 'changed row')}: the id was reused, the log since has had a gap, the pipeline has not caught up, or the payload is not JSON.`,
         ]),
     ...causeText(report),
-    ...(missing === 0
-      ? []
-      : [
-          `The commit order of missing rows is unknown. They are listed and repaired in the order of ${report.order}.`,
-        ]),
+    ...(missing === 0 ? [] : [`Missing rows are listed and repaired in the order of ${report.order}.`]),
     ...(undeliverable === 0
       ? []
       : [`A repair skips ${amount(undeliverable, 'undeliverable row')}. Correct or delete each of them.`]),

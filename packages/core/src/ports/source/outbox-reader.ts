@@ -9,12 +9,6 @@ export interface RowReference {
   readonly transaction: Transaction;
 }
 
-/** A row, and the row of the same key that an `insertion` scan has before it. */
-export interface RowSuccession {
-  readonly id: string;
-  readonly previous: string | null;
-}
-
 /**
  * - `insertion`: all rows, in the reader's `order`.
  * - `all`: all rows, in any order.
@@ -22,16 +16,51 @@ export interface RowSuccession {
  */
 export type ScannedRows = 'insertion' | 'all' | 'filtered-out';
 
-/** The values by which some rows of one table could be ordered. */
-export interface OrderedRows {
+/** What gives the order of a key's rows in one table. */
+export interface TableOrder {
   readonly table: string;
-  /**
-   * The columns that may give the order, beginning with the one that a scan uses. `isPresumed` is false for an integer that
-   * the server does not assign one at a time, because the application may take such values in blocks.
-   */
-  readonly columns: readonly { readonly name: string; readonly isPresumed: boolean }[];
-  /** By id, the values of those columns. NULL is left out, and so is a deleted row. */
-  readonly rows: ReadonlyMap<string, Readonly<Record<string, bigint>>>;
+  /** Empty if nothing gives it. A scan sorts by these first, with NULL before any value. */
+  readonly columns: readonly string[];
+  /** The table's counter; null if it has none. */
+  readonly counter: string | null;
+}
+
+/** A row's values in the columns of an order, as text. */
+export type OrderValues = readonly (string | null)[];
+
+/** Some rows of one table. A deleted row is left out. */
+export interface OrderedRows extends TableOrder {
+  /** By id. */
+  readonly rows: ReadonlyMap<string, OrderValues>;
+  /** A column that is expected to rise from row to row, even if it gives no order. It can show a fault, and prove nothing. */
+  readonly rankedBy: string | null;
+  /** By id, the values of that column, without NULL. */
+  readonly ranks: ReadonlyMap<string, bigint>;
+  /** The reader has other tables too. */
+  readonly isOneOfSeveral?: boolean;
+}
+
+/** The rows with values up to `upTo` may be older than the counter, which therefore does not order them. */
+export interface Boundary {
+  readonly counter: string;
+  readonly upTo: bigint;
+}
+
+/** By table; null for one without a counter. */
+export type Boundaries = ReadonlyMap<string, Boundary | null>;
+
+/** One table of a start snapshot. */
+export interface SnapshotTable extends TableOrder {
+  /** All columns by which its rows are delivered, for people. */
+  readonly order: string;
+  /** False if `columns` is one integer, which differs between the rows of a key. */
+  readonly canTie: boolean;
+  /** As `OutboxReader.boundaries`. */
+  boundary(recorded: Boundaries): Promise<Boundary | null>;
+  /** The undelivered rows, in that order. */
+  rows(): AsyncIterable<
+    readonly { readonly id: string; readonly key: string; readonly values: OrderValues }[]
+  >;
 }
 
 /** Why a query must read a whole table. */
@@ -73,21 +102,15 @@ export interface OutboxReader {
   hasRowsWithoutId?(): Promise<boolean>;
   /** Those of the ids that are in the table. */
   existing(ids: readonly string[]): Promise<readonly string[]>;
-  /** The order of an `insertion` scan, for people: `created_at, id`. It approximates the commit order. */
+  /** The order of an `insertion` scan, for people: `created_at, id`. */
   readonly order: string;
-  /**
-   * Why `order` may not be the order in which these rows were inserted, and what would give it; null if it is. The text
-   * has ids, but no other values. A reader without this method vouches for the order of all rows.
-   *
-   * @param isStrict also reports a doubt that a repair accepts, because a repair has no other way to deliver the rows
-   */
-  readonly orderProblem?:
-    | ((rows: readonly RowSuccession[], isStrict?: boolean) => Promise<string | null>)
-    | undefined;
-  /** One result for each table that the ids belong to. */
+  /** One result for each table that the ids belong to. A reader without this method vouches for the order of all rows. */
   orderValues?(ids: readonly string[]): Promise<readonly OrderedRows[]>;
-  /** From now on, `order` does without this column. */
-  avoid?(table: string, column: string): Promise<void>;
+  /**
+   * The boundary of each table's counter: the lower of the recorded one and the highest value that a migration may have assigned. Later
+   * scans sort the rows up to there as if they had no counter.
+   */
+  boundaries?(recorded: Boundaries): Promise<Boundaries>;
   /** One result for each table, from which `doctor` estimates the time of a repair. */
   sizes?(): Promise<readonly TableSize[]>;
   /** The ids of rows in one consistent snapshot, in pages. A scan is not retried. */

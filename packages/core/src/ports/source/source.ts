@@ -7,7 +7,7 @@ import type { LogReader, LogReaderRequest, LogState } from './log-reader.js';
 import type { LogRecovery } from './log-recovery.js';
 import type { Offset, OffsetSeed } from '../offsets/offset.js';
 import type { OutboxPruner, PrunerRequest } from './outbox-pruner.js';
-import type { OutboxReader } from './outbox-reader.js';
+import type { OutboxReader, SnapshotTable } from './outbox-reader.js';
 import type { Position } from '../../position.js';
 import type { ResourcesRequest, SourceResources } from './resources.js';
 import type { SourceBatch } from './source-batch.js';
@@ -31,6 +31,8 @@ export interface OpenRequest {
    *   Unless it says that nothing has changed, the pipeline asks `Source.recovery` too.
    */
   claim(seed: OffsetSeed, server?: Pick<LogRecovery, 'isUnproven' | 'relate'>): Promise<Offset>;
+  /** Call it before the first row of a start snapshot. It throws if the rows must not be delivered in their order. */
+  readonly checkOrder?: ((tables: readonly SnapshotTable[]) => Promise<void>) | undefined;
   /** Called with a description of the owner when another process owns the log. */
   standby(owner: string): void;
   readonly signal: AbortSignal;

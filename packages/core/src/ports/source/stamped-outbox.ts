@@ -13,7 +13,7 @@ export interface TableStamp {
   readonly storage: string;
   /** The server's clock, in Unix milliseconds. */
   readonly now: number;
-  /** The columns that sort its rows, and whether two rows can be equal in all of them. */
+  /** The columns that give the order of a key's rows, which may be none, and whether two rows can be equal in all of them. */
   readonly order: readonly string[];
   readonly canTie: boolean;
 }

@@ -83,13 +83,13 @@ export class LiveHold {
 
   constructor(options: LiveHoldOptions) {
     const { live, request, keys, automatic, log } = options;
-    const { name, from, to, filter, handlerName, allowIncomplete, fromTable } = request;
+    const { name, from, to, filter, handlerName, allowIncomplete, acceptOrder, fromTable } = request;
     const id = randomUUID().slice(0, 8);
     const by = `${REPLAY_PROCESS}${id} on ${hostname()}`;
     this.#options = options;
     this.#by = by;
     const handler = handlerName === '' ? undefined : handlerName;
-    const range = { from, to, type: filter.type, handler, allowIncomplete, fromTable };
+    const range = { from, to, type: filter.type, handler, allowIncomplete, acceptOrder, fromTable };
     const several = request.keys && { several: true as const, group: id };
     const strict = (request.mode === 'rebuild' && request.former !== 'lenient') || undefined;
     const remote = request.isClearedRemotely === true || undefined;

@@ -34,6 +34,7 @@ import {
   neverRan,
   noTable,
   partialRebuildError,
+  refuseUnknownOrder,
 } from '../report/incomplete.js';
 import type { ReplayRequest } from '../request/options.js';
 import { clearsKeys } from '../request/plan-terms.js';
@@ -144,6 +145,7 @@ export async function openReplay(replay: OpenReplayRequest): Promise<OpenedRepla
       server,
       mode: storedMode(request),
     };
+    if (!request.allowIncomplete) refuseUnknownOrder(omissions, request, config.name);
     if (opened.isPartialRebuild && clearsKeys(request) && !request.allowIncomplete)
       throw partialRebuildError(omissions, request);
     if (request.dryRun) return { ...opened, range, offset: null, isNew: true, repeats: false };

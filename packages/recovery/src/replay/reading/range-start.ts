@@ -33,6 +33,7 @@ interface StartRequest {
   readonly after: Position;
   readonly isOrigin: boolean;
   readonly key: string | undefined;
+  readonly acceptOrder: boolean | undefined;
   /** Receives a row that cannot be replayed. */
   readonly omissions: Omissions;
 }
@@ -45,7 +46,7 @@ interface StartRequest {
  * which events the range lacks.
  */
 export async function openStart(timeline: Timeline, request: StartRequest): Promise<RangeStart> {
-  const { row, after, isOrigin, key, omissions } = request;
+  const { row, after, isOrigin, key, omissions, acceptOrder } = request;
   const { mode } = omissions;
   const { source, opening } = timeline.request;
   const fromTable = row !== null;
@@ -58,7 +59,7 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
   try {
     const keys = key === undefined ? undefined : new Set([key]);
     const keptUntil = fromTable ? after : timeline.state.head;
-    const range = { after, isOrigin, outbox, fromTable, keys, keptUntil };
+    const range = { after, isOrigin, outbox, fromTable, keys, keptUntil, acceptOrder };
     older = await judgeOlderEvents(timeline, { ...range, isStrict: mode === 'rebuild' });
     const found = older.rows;
     const lacking = older.omissionsOf(key);

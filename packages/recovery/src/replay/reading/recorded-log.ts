@@ -63,7 +63,7 @@ const NOTHING_OLDER = { omissions: [], isPartialRebuild: false, tableOrder: null
 
 export interface RangeRequest extends Pick<
   ReplayRequest,
-  'name' | 'filter' | 'allowIncomplete' | 'fromTable'
+  'name' | 'filter' | 'allowIncomplete' | 'acceptOrder' | 'fromTable'
 > {
   /** Default `replay`. */
   readonly mode?: ReplayMode;
@@ -189,7 +189,14 @@ async function openRange(
   if (first.doubt !== undefined) omissions.sentences.push(first.doubt);
   const start: RangeStart =
     group === undefined
-      ? await openStart(timeline, { row, after, isOrigin, key: filter.key, omissions })
+      ? await openStart(timeline, {
+          row,
+          after,
+          isOrigin,
+          key: filter.key,
+          omissions,
+          acceptOrder: range.acceptOrder,
+        })
       : { ...NOTHING_OLDER, position: first.position, rows: group.rows };
   const recordedBy = { store: history.store, pipeline: name };
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);

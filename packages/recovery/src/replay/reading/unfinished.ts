@@ -177,6 +177,7 @@ async function unfinishedLine(
     keys,
     since: asked.keysChangedSince && point(asked.keysChangedSince),
     fromTable: asked.fromTable,
+    acceptOrder: note?.acceptOrder,
     // Beside the hook, a replay runs only with this option.
     allowIncomplete:
       note?.allowIncomplete ?? (range.mode === 'replay' && config.code.current?.onReplayStart !== undefined),

@@ -36,6 +36,12 @@ export function withoutDiscarded(key: string): Remedy {
 }
 
 /** @param handler a name in `handlers`; empty for the live handler */
+export function inAcceptedOrder(key: string, handler = ''): Remedy {
+  const selection = [`--key=${key}`, ...(handler === '' ? [] : [`--handler=${handler}`])];
+  return advise`For this key, that is ${strandline('rebuild', ...selection, '--accept-order')}.`;
+}
+
+/** @param handler a name in `handlers`; empty for the live handler */
 export function rebuildKey(key: string, handler = ''): Remedy {
   const rebuild = rebuildCommand([key], handler || null);
   return advise`To clear the key and deliver all its events, run ${rebuild}.`;
@@ -85,7 +91,9 @@ function adviceIn(sentences: string, { replay, key, handler }: Subject): Remedy[
     REPAIR_FIRST,
     LIST_MISSED,
     REFORMATTED,
-    ...(key === undefined ? [] : [withoutDiscarded(key), rebuildKey(key, handler)]),
+    ...(key === undefined
+      ? []
+      : [withoutDiscarded(key), rebuildKey(key, handler), inAcceptedOrder(key, handler)]),
     lastResort(replay),
   ];
   return all.filter(({ remedy }) => sentences.includes(remedy));

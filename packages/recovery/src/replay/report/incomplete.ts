@@ -3,6 +3,7 @@ import { PipelineError, problemOf, recordedPosition } from '@strandline/delivery
 import { REFORMATTED, type Unrestorable } from '../../history/restore.js';
 import type { Stretch } from '../../history/stretches.js';
 import { isDoubt, type Omission } from '../../coverage/coverage.js';
+import { NAME_THE_ORDER } from '../../coverage/row-order.js';
 import {
   lastResort,
   LIST_MISSED,
@@ -11,8 +12,10 @@ import {
   splitAdvice,
   withoutDiscarded,
 } from './advice.js';
-import type { ReplayMode } from '../request/options.js';
+import { commandLineOf, replayCommand } from '../request/command.js';
+import type { ReplayMode, ReplayRequest } from '../request/options.js';
 
+const UNKNOWN_ORDER = 'The order of outbox rows that are older than the history is unknown.';
 const ANYWAY = 'add --allow-incomplete to replay what there is.';
 
 /** The replay that meets an omission. */
@@ -91,7 +94,7 @@ export function sentenceOf(omission: Omission): string {
   if (omission.cause === 'row missed')
     return `The outbox row ${omission.id} was never delivered, and its place among the events of its key is unknown. ${LIST_MISSED.remedy}`;
   if (omission.cause === 'order unknown')
-    return `The order of outbox rows that are older than the history is unknown. ${omission.problem}`;
+    return `${UNKNOWN_ORDER} ${omission.problem} ${NAME_THE_ORDER} With --accept-order, they come in the order of ${omission.order}.`;
   return OLDER_EVENTS[omission.cause];
 }
 
@@ -144,6 +147,18 @@ export function adviseRestart(error: unknown, asker?: Asker): never {
     joined([advice, 'Start it from the beginning with restart (--restart).', lastAdvice(asker)]),
     { cause: error, key: error.key, position: error.position },
   );
+}
+
+/** Throws if one of the omissions is the unknown order of rows. */
+export function refuseUnknownOrder(
+  omissions: readonly string[],
+  request: ReplayRequest,
+  pipeline: string,
+): void {
+  const sentence = omissions.find((one) => one.startsWith(UNKNOWN_ORDER));
+  if (sentence === undefined) return;
+  const command = replayCommand({ ...commandLineOf(request), acceptOrder: true }, pipeline);
+  throw new PipelineError('REPLAY_INCOMPLETE', sentence, advise`To accept that order, run ${command}.`);
 }
 
 /** The error for a range that has no gap, but may not begin with the pipeline's first event. */

@@ -13,6 +13,7 @@ export interface CommandLine extends Pick<ReplayRequest, 'mode' | 'name' | 'hand
   readonly type?: string | undefined;
   readonly fromTable?: boolean | undefined;
   readonly allowIncomplete?: boolean | undefined;
+  readonly acceptOrder?: boolean | undefined;
   readonly restart?: boolean | undefined;
 }
 
@@ -31,7 +32,15 @@ export function commandLineOf(request: ReplayRequest): CommandLine {
         ? { since: pointText(keys.since) }
         : { keys, keysFile };
   const range = { from: pointText(from), to: pointText(to), type: filter.type, fromTable };
-  return { mode, name, handlerName, allowIncomplete, ...range, ...selection };
+  return {
+    mode,
+    name,
+    handlerName,
+    allowIncomplete,
+    acceptOrder: request.acceptOrder,
+    ...range,
+    ...selection,
+  };
 }
 
 /** The command with these options. A rebuild has no range, so it takes only the others. */
@@ -52,6 +61,7 @@ export function replayCommand(line: CommandLine, pipeline: string): Remedy {
     ...flag('--handler', handlerName === '' ? undefined : handlerName),
     ...flag('--as', name === `${pipeline}-replay` ? undefined : name),
     ...(line.allowIncomplete === true ? ['--allow-incomplete'] : []),
+    ...(line.acceptOrder === true ? ['--accept-order'] : []),
     ...(line.restart === true ? ['--restart'] : []),
   );
 }

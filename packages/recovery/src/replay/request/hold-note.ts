@@ -8,6 +8,7 @@ const noteSchema = z.object({
   type: z.string().optional(),
   handler: z.string().optional(),
   allowIncomplete: z.boolean().default(false),
+  acceptOrder: z.boolean().optional(),
   fromTable: z.boolean().default(false),
   /** Set for a replay of several keys, whose list is in the SQL store. */
   several: z.literal(true).optional(),

@@ -67,6 +67,8 @@ export interface ReplayOptions extends EventFilter {
   readonly plan?: ReplayPlan | undefined;
   /** Runs even if the range lacks events. A rebuild then loses the effects of the missing ones. */
   readonly allowIncomplete?: boolean;
+  /** Delivers the outbox rows that are older than the history even where their order is unknown. */
+  readonly acceptOrder?: boolean;
   /** Begins with the outbox rows that are older than the history. Only from `earliest` to `now`. A rebuild does so by default. */
   readonly fromTable?: boolean;
 }
@@ -101,6 +103,7 @@ export interface ReplayRequest {
   readonly restart: boolean;
   readonly dryRun: boolean;
   readonly allowIncomplete: boolean;
+  readonly acceptOrder?: boolean | undefined;
   readonly fromTable: boolean;
   readonly mode: ReplayMode;
   readonly plan?: ReplayPlan | undefined;
@@ -183,6 +186,7 @@ const schema = z.strictObject({
   dryRun: z.boolean().default(false),
   plan: planSchema.optional(),
   allowIncomplete: z.boolean().default(false),
+  acceptOrder: z.boolean().optional(),
   fromTable: z.boolean().default(false),
 });
 
