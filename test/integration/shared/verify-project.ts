@@ -52,6 +52,7 @@ export class VerifyProject implements AsyncDisposable {
   #url = '';
   #running: Pipeline | null = null;
   #configs = 0;
+  #columns = SERIAL_IDS;
 
   private constructor(name: string) {
     this.name = name;
@@ -66,6 +67,7 @@ export class VerifyProject implements AsyncDisposable {
     const postgres = kind === 'postgres' ? await testDatabase() : null;
     const project = new VerifyProject(postgres?.name ?? uniqueName());
     project.#postgres = postgres;
+    project.#columns = columns;
     project.#admin = postgres?.url ?? '';
     if (kind !== 'postgres') {
       const server: MysqlServer = await servers.fresh(kind);
@@ -161,6 +163,8 @@ export class VerifyProject implements AsyncDisposable {
       'import {',
       `import { appendFileSync, readFileSync } from 'node:fs';\nconst FOLDER = ${JSON.stringify(folder.file(''))} + '/';\nimport { PermanentError,`,
     );
+    // The tests assign the ids, in the order of their inserts. A `snapshotOrder` that a test adds after the key replaces this one.
+    if (/^id (big)?int\b/.test(this.#columns)) this.edit("key: 'k',", "snapshotOrder: ['id'], $&");
     // These tests repair by hand, unless they set the option.
     this.edit(/( {2}onGap: 'repair',\n)?(?= {2}\/\/ Your code)/, '');
     this.edit('  handle(event', '  async handle(event');

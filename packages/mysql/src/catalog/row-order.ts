@@ -5,9 +5,6 @@ import { queryRows } from '../connection/connection.js';
 import { readIndexes } from './definitions.js';
 import type { MappedTable, TableFacts } from './table.js';
 
-/** The standard outbox counts its inserts from here. A migration numbers the existing rows from 1. */
-const FIRST_INSERT = 1_000_000_000_000n;
-
 export function orderOf({ table, outbox }: MappedTable): KnownOrder {
   return knownOrder(outbox, { columns: candidatesOf(table), uniqueKeys: table.uniqueKeys });
 }
@@ -27,12 +24,12 @@ export function readBoundary(
   recorded: Boundaries,
 ): Promise<Boundary | null> {
   const { table, outbox } = mapped;
-  return boundaryOf({ table: table.label, known: orderOf(mapped) }, recorded, async (counter) => {
+  return boundaryOf({ table: table.label, known: orderOf(mapped) }, recorded, async (counter, limit) => {
     if (counter.toLowerCase() === outbox.id.toLowerCase()) return 0n;
     const indexes = (await readIndexes(sql, [table])).flat();
     if (indexes.some(({ name, columns }) => name === 'PRIMARY' && columns.includes(counter))) return 0n;
     const column = quoteName(counter);
-    const where = `${column} between 1 and ${String(FIRST_INSERT - 1n)}`;
+    const where = `${column} > 0 and ${column} < ${limit}`;
     const [row] = await queryRows(
       sql,
       `select max(${column}) as highest from ${quoteTable(table)} where ${where}`,

@@ -1,5 +1,11 @@
 import type { Boundaries, Boundary } from '@strandline/core';
-import { boundaryOf, knownOrder, type KnownOrder, type OrderCandidate } from '@strandline/source-kit';
+import {
+  boundaryOf,
+  keyFields,
+  knownOrder,
+  type KnownOrder,
+  type OrderCandidate,
+} from '@strandline/source-kit';
 import { quoteName } from '@strandline/sql';
 import type pg from 'pg';
 import { textRows, withoutTimeout } from '../connection/connection.js';
@@ -24,9 +30,12 @@ export function readBoundary(
   mapped: MappedTable,
   recorded: Boundaries,
 ): Promise<Boundary | null> {
-  const { name, oid, sqlName, primaryKey } = mapped.table;
-  return boundaryOf({ table: name, known: orderOf(mapped) }, recorded, async (counter) => {
+  const { name, oid, sqlName, primaryKey, layout } = mapped.table;
+  return boundaryOf({ table: name, known: orderOf(mapped) }, recorded, async (counter, limit) => {
     if (counter === mapped.outbox.id || primaryKey.includes(counter)) return 0n;
+    // A new column goes to the end.
+    if (keyFields(mapped.outbox).some(({ column }) => layout.indexOf(counter) < layout.indexOf(column)))
+      return 0n;
     // CREATE TABLE creates the sequence of a serial or identity column first.
     const { rowCount: isOriginal } = await sql.query(
       `select from pg_attribute a join pg_depend d on d.refobjid = a.attrelid and d.refobjsubid = a.attnum
@@ -38,7 +47,7 @@ export function readBoundary(
     // A column that was added without a rewrite has left NULL or 0 in the older rows, and so has numbered none.
     const column = quoteName(counter);
     const text = `select case when not exists (select from ${sqlName} where coalesce(${column}, 0) = 0)
-      then (select greatest(max(${column}), 0) from ${sqlName}) end`;
+      then (select max(${column}) from ${sqlName} where ${column} > 0 and ${column} < ${limit}) end`;
     return BigInt((await textRows(sql, withoutTimeout(text)))[0]?.[0] ?? 0);
   });
 }

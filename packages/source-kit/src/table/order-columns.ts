@@ -3,6 +3,9 @@ import { describeField } from '../options/outbox-field.js';
 import { hasIdPath, type OutboxTable } from '../options/outbox-options.js';
 import { isCreationTime, type KnownOrder, type OrderCandidate } from './known-order.js';
 
+/** The standard outbox counts its inserts from here. A migration numbers the existing rows from 1. */
+const FIRST_INSERT = 1_000_000_000_000n;
+
 /** A row's id, and then the texts of the columns that were asked for. Times are in UTC. */
 type Texts = readonly [id: string | null, ...values: (string | null)[]];
 
@@ -42,18 +45,18 @@ export async function orderedRows(ordered: OrderedTable, ids: readonly string[])
 /**
  * `OutboxReader.boundaries` for one table.
  *
- * @param highest finds the highest value that a migration may have given to an older row, or 0
+ * @param highest finds the highest value below a limit that a migration may have given to an older row, or 0
  */
 export async function boundaryOf(
   { table, known: { counter } }: Pick<OrderedTable, 'table' | 'known'>,
   recorded: Boundaries,
-  highest: (counter: string) => Promise<bigint>,
+  highest: (counter: string, limit: string) => Promise<bigint>,
 ): Promise<Boundary | null> {
   if (counter === null) return null;
   const earlier = recorded.get(table);
-  if (earlier?.counter !== counter) return { counter, upTo: await highest(counter) };
+  if (earlier?.counter !== counter) return { counter, upTo: await highest(counter, String(FIRST_INSERT)) };
   // The values start over after a `TRUNCATE`.
-  const now = earlier.upTo === 0n ? 0n : await highest(counter);
+  const now = earlier.upTo === 0n ? 0n : await highest(counter, String(FIRST_INSERT));
   return { counter, upTo: now < earlier.upTo ? now : earlier.upTo };
 }
 

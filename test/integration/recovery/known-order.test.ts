@@ -1,0 +1,100 @@
+import { sourceKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { afterAll, describe, expect, test } from 'vitest';
+import { addCounter } from '../../../packages/outbox/src/ddl.js';
+import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
+import { VerifyProject } from '../shared/verify-project.js';
+
+const servers = new OwnMysqlServers();
+afterAll(() => servers[Symbol.asyncDispose]());
+
+const COLUMNS = 'id varchar(9) primary key, k varchar(20), payload text, created_at timestamp(6) null';
+const HANDLE = '  async handle(event';
+
+/** The first letter of an id is its key, and the digit is the second of its creation time. */
+async function insert(app: VerifyProject, ...ids: string[]): Promise<void> {
+  const rows = ids.map((id) => `('${id}', '${id.charAt(0)}', 'p', '2026-01-01 10:00:0${id.slice(-1)}')`);
+  await app.sql(`insert into outbox (id, k, payload, created_at) values ${rows.join()}`);
+}
+
+/** Runs the command of a remedy that has this flag. */
+async function follow(app: VerifyProject, text: string, flag: string, more = ''): Promise<number> {
+  const [, line] =
+    new RegExp(`\`[^\`]*?((?:setup|rebuild|replay) [^\`]*${flag}[^\`]*)\``).exec(text) ?? expect.fail(text);
+  return (await app.command(`${line ?? ''}${more}`)).code;
+}
+
+async function project(kind: DatabaseKind, before: string[], ...flags: string[]): Promise<VerifyProject> {
+  const app = await VerifyProject.create(kind, servers, COLUMNS);
+  if (before.length > 0) await insert(app, ...before);
+  await app.init(...flags);
+  app.edit(HANDLE, `  onReplayStart() {},\n${HANDLE}`);
+  return app;
+}
+
+describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
+  test('stop a first start, until one command accepts those since the set-up', async () => {
+    await using app = await project(kind, ['a-z1', 'a-y2']);
+    expect((await app.command(`setup --url ${app.adminUrl}`)).code).toBe(0);
+    await insert(app, 'b-z1', 'b-y2');
+    const { code, stderr } = await app.command('run');
+    expect([code, stderr.includes('PIPELINE_ORDER_UNKNOWN'), app.handled()]).toEqual([1, true, []]);
+    expect(await follow(app, stderr, '--accept-order')).toBe(0);
+    await app.start();
+    await app.untilHandled('b-z1', 'b-y2');
+    expect(app.handled()).toEqual(['b-z1', 'b-y2']);
+  });
+
+  test('stop a snapshot, and its acceptance does not cover a repair', async () => {
+    await using app = await project(kind, ['c-z0', 'a-z1', 'a-y2'], '--start', 'snapshot');
+    const { code, stderr } = await app.command('run');
+    expect([code, stderr.includes('PIPELINE_ORDER_UNKNOWN'), app.handled()]).toEqual([1, true, []]);
+    expect(await follow(app, stderr, '--accept-order')).toBe(0);
+    await app.start();
+    await insert(app, 'd-z3');
+    await app.untilHandled('a-y2', 'd-z3');
+    await app.stop();
+    expect(app.handled('a')).toEqual(['a-z1', 'a-y2']);
+
+    await insert(app, 'b-z1', 'b-y2');
+    await app.loseLog();
+    const refused = await app.command('verify --repair');
+    expect([refused.code, app.handled('b')]).toEqual([1, []]);
+    expect(refused.stderr).toMatch(/no column gives their order.*in the order of created_at, id/);
+    expect([(await app.command('verify --repair --yes')).code, app.handled('b')]).toEqual([
+      0,
+      ['b-z1', 'b-y2'],
+    ]);
+  });
+
+  test.each(['our statements', "a tool's own"])('come before those of a counter from %s', async (by) => {
+    await using app = await project(kind, ['a-z1', 'a-y2', 'b-z5']);
+    if (by === 'our statements')
+      for (const statement of addCounter(kind, { schema: null, name: 'outbox' })) await app.sql(statement);
+    else await app.sql('alter table outbox add seq serial');
+    if (by !== 'our statements') expect((await app.command(`setup --url ${app.adminUrl}`)).code).toBe(0);
+    // Neither the ids nor the times of these rows have their order. The pipeline begins after them.
+    await insert(app, 'a-x0', 'b-y4', 'b-x3');
+    app.edit(/(postgres|mysql)\(\{/, `$& ${kind === 'postgres' ? 'start' : 'firstStart'}: 'now',`);
+    await app.start();
+    await insert(app, 'c-z1');
+    await app.untilHandled('c-z1');
+    await waitUntil('it can be verified', async () => (await app.command('verify')).code === 0);
+    await app.stop();
+
+    const refused = await app.command('rebuild --yes');
+    expect([refused.code, app.handled()]).toEqual([1, ['c-z1']]);
+    expect(refused.stderr).toMatch(/older than the counter seq/);
+    const keyed = await app.command('rebuild --key a --key b --yes');
+    expect([keyed.code, app.handled('a'), app.handled('b')]).toEqual([5, [], ['b-z5', 'b-y4', 'b-x3']]);
+    expect(keyed.stdout + keyed.stderr).toContain('--key=a --accept-order');
+    expect(await follow(app, refused.stderr, '--accept-order', ' --yes')).toBe(0);
+    expect(app.handled('a')).toEqual(['a-z1', 'a-y2', 'a-x0']);
+
+    await insert(app, 'd-z2', 'd-y1');
+    await app.loseLog();
+    app.edit(HANDLE, `  onGap: 'repair',\n${HANDLE}`);
+    await app.start();
+    await app.untilHandled('d-y1');
+    expect(app.handled('d')).toEqual(['d-z2', 'd-y1']);
+  });
+});
