@@ -162,6 +162,7 @@ export type { ControlRecord, MergePoint, StateStore } from './ports/sql-store/st
 export type { InstanceStore, InstanceReport, RenewingInstanceStore } from './ports/offsets/instances.js';
 export { parseJsonNumbers } from './events/json-numbers.js';
 export { integerText } from './events/integer-text.js';
+export { UNCHECKED_SERVERS, type LogDoubt, type OnDoubt } from './ports/source/log-doubt.js';
 export type { LogReader, LogReaderRequest, LogStart, LogState } from './ports/source/log-reader.js';
 export type {
   CommitResult,

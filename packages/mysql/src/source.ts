@@ -66,7 +66,7 @@ import { connectOutbox } from './table/connect-outbox.js';
 import { queryError } from './table/outbox-session.js';
 import { gapOf, restartLog, takeRepairLock } from './table/recovery.js';
 import { isUnproven, relate, type CurrentServer } from './continuity/lineage.js';
-import { ACCOUNT, accountOf, withAccount } from './connection/account.js';
+import { ACCOUNT, readAccount, withAccount } from './connection/account.js';
 
 /** Warnings name other tables, whose number has no limit. */
 const REMEMBERED_WARNINGS = 1_000;
@@ -364,13 +364,14 @@ export class MysqlSource implements Source {
 
   async #prepare(
     connector: Connector,
-    { pipeline, log }: Pick<OpenRequest, 'pipeline' | 'log'>,
+    { pipeline, log, onDoubt }: Pick<OpenRequest, 'pipeline' | 'log' | 'onDoubt'>,
   ): Promise<Omit<LiveLogOptions, 'start'> & { readonly reached: string }> {
     const config = this.#config;
-    const { reached, facts, tables } = await withSession(connector, async (sql) => ({
+    const { reached, facts, tables, account } = await withSession(connector, async (sql) => ({
       reached: sql.session.server,
       facts: await inspectServer(connector, sql, config.metadata, this.#server),
       tables: await findSourceTables(sql, config),
+      account: await readAccount(sql),
     }));
     const { label } = anchorOf(tables);
     for (const mapped of tablesOf({ ...tables, outboxes: null }, config))
@@ -386,7 +387,7 @@ export class MysqlSource implements Source {
       );
     }
     const warned = new Set<string>();
-    let ownAccount: Promise<string> | undefined;
+    const named = (remedy: string): string => remedy.replaceAll(ACCOUNT, () => account);
     return {
       reached,
       connector,
@@ -397,16 +398,17 @@ export class MysqlSource implements Source {
       pending: createPending(),
       log,
       warnOnce: (message, fields = {}) => {
-        const { remedy } = fields;
-        const warn = (account: string): void => {
-          const named = remedy !== undefined && { remedy: remedy.replaceAll(ACCOUNT, () => account) };
-          log.warn({ table: label, ...fields, ...named }, message);
-        };
         if (warned.has(message)) return;
-        if (remedy?.includes(ACCOUNT) === true) void (ownAccount ??= accountOf(connector)).then(warn);
-        else warn(ACCOUNT);
+        const { remedy } = fields;
+        log.warn(
+          { table: label, ...fields, ...(remedy !== undefined && { remedy: named(remedy) }) },
+          message,
+        );
         if (warned.size >= REMEMBERED_WARNINGS) warned.clear();
         warned.add(message);
+      },
+      onDoubt: ({ remedy, ...doubt }) => {
+        onDoubt?.({ ...doubt, remedy: typeof remedy === 'string' ? named(remedy) : remedy });
       },
     };
   }

@@ -52,6 +52,7 @@ function assemble(): {
     sequences: null,
     resumesAt: null,
     skipped: () => undefined,
+    onDoubt: () => undefined,
     gtids: false,
     reading: { start: { at: { file: 'log.1', offset: 4 }, executed: '' }, proven: null, skipThrough: null },
     read: () => read,

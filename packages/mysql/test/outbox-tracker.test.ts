@@ -18,12 +18,15 @@ function track(
 ): { tracker: OutboxTracker; verdict: string } {
   let verdict = 'passes';
   const writers = new OutboxWriters(OUTBOX, [], complete);
-  const tracker = new OutboxTracker({ ...OUTBOX, writers, autoIncrement }, flavour, () => {
-    verdict = 'warns';
-  });
+  const tracker = new OutboxTracker({ ...OUTBOX, writers, autoIncrement }, flavour, () => undefined);
   for (const query of statements.split(';;')) {
     verdict = 'passes';
-    if (tracker.apply({ query, schema: 'shop', statusVars: '', generatedId: false, ...logged }))
+    if (
+      tracker.apply(
+        { query, schema: 'shop', statusVars: '', generatedId: false, place: '', ...logged },
+        () => (verdict = 'doubts'),
+      )
+    )
       verdict = 'stops';
   }
   return { tracker, verdict };
@@ -73,14 +76,14 @@ describe('a statement in the log', () => {
 
   it.each<[string, Options, string]>([
     ['mysql.heartbeat', { autoIncrement: false }, 'passes'],
-    ['orders', {}, 'warns'],
+    ['orders', {}, 'doubts'],
     ['orders', { generatedId: true }, 'stops'],
     ['orders', { autoIncrement: false }, 'stops'],
-    ['crm.orders', { generatedId: true, statusVars: '\x01crm\0' }, 'warns'],
+    ['crm.orders', { generatedId: true, statusVars: '\x01crm\0' }, 'doubts'],
     ['crm.orders', { statusVars: '\x02crm\0shop\0' }, 'stops'],
     ['crm.orders', { autoIncrement: false, statusVars: '\x02crm\0shop\0' }, 'stops'],
     ['crm.orders', {}, 'stops'],
-    ['crm.orders', { flavour: 'mariadb' }, 'warns'],
+    ['crm.orders', { flavour: 'mariadb' }, 'doubts'],
     ['crm.orders', { flavour: 'mariadb', generatedId: true }, 'stops'],
     ['crm.orders', { generatedId: true, statusVars: '\x02shop\0crm\0' }, 'stops'],
   ])('with hidden triggers, an insert into %s with %j %s', (table, options, verdict) => {
@@ -88,9 +91,9 @@ describe('a statement in the log', () => {
   });
 
   it.each([
-    ['replace into tools.sums (t, n) select 1, count(*) from orders', false, 'warns'],
-    ['replace into sums select count(*) from outbox', false, 'warns'],
-    ['insert into tools.archive select * from outbox', true, 'warns'],
+    ['replace into tools.sums (t, n) select 1, count(*) from orders', false, 'doubts'],
+    ['replace into sums select count(*) from outbox', false, 'doubts'],
+    ['insert into tools.archive select * from outbox', true, 'doubts'],
     ['insert into hidden_view select uuid(), k from outbox', false, 'stops'],
     ['insert into tools.orders select * from carts', true, 'stops'],
     ['insert into tools.orders set count = 1', true, 'stops'],

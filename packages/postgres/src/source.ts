@@ -376,7 +376,7 @@ export class PostgresSource implements Source {
   }
 
   #sessionRequest(
-    open: Pick<OpenRequest, 'pipeline' | 'log'>,
+    open: Pick<OpenRequest, 'pipeline' | 'log' | 'onDoubt'>,
     operation = operationOf(open),
   ): SessionRequest {
     const { slot, publication, connection, connectTimeout, silenceTimeout } = this.#config;
@@ -386,6 +386,7 @@ export class PostgresSource implements Source {
       slot: slot ?? defaultName,
       publication: publication ?? defaultName,
       log: open.log,
+      onDoubt: open.onDoubt,
       connector: createConnector(
         connection,
         {

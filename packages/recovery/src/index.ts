@@ -44,7 +44,7 @@ export { findOnlyInLog, hasEventsBeforeGap } from './verify/before-gap.js';
 export { asGap, refuteLog } from './verify/change-of-server.js';
 export { Comparison } from './verify/comparison.js';
 export { openContext, withRepairLock, type VerifyContext } from './verify/context.js';
-export { acceptingChanged, CHANGED_IDS, standingDoubts } from './verify/findings.js';
+export { acceptingChanged, CHANGED_IDS } from './verify/findings.js';
 export { adviseSetup, withSetupFirst } from './first-start/setup-advice.js';
 export { setRemedy } from './support/add-to-problem.js';
 export { HORIZON_SCHEDULE } from './verify/horizon-keeper.js';
@@ -63,6 +63,7 @@ export type {
   VerifyReport,
 } from './verify/report.js';
 export { checkFirstStart } from './first-start/first-start.js';
-export { countUnread } from './repair/unread-ids.js';
+export { DoubtError, LogDoubts } from './coverage/log-doubts.js';
+export { countUnread, readUnreadIds } from './repair/unread-ids.js';
 export { confirmSetup, recordSetup, type RecordedSetup } from './first-start/setup-record.js';
 export { stopAwaiting } from './ledger/starting-line.js';

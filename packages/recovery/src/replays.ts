@@ -1,4 +1,4 @@
-import { makePasteable, warning, type Logger } from '@strandline/core';
+import { databaseOf, makePasteable, warning, type Logger } from '@strandline/core';
 import {
   inOperation,
   openHandlers,
@@ -14,6 +14,7 @@ import { noteOf, type HoldNote } from './replay/request/hold-note.js';
 import { LiveHold } from './replay/holds/live-hold.js';
 import { refuseForeignInbox } from './replay/inbox/foreign-inbox.js';
 import { InboxReplay } from './replay/inbox/inbox-replay.js';
+import { LogDoubts } from './coverage/log-doubts.js';
 import { HandledKeys } from './replay/work/handled-keys.js';
 import type { OpenWork } from './replay/work/open-work.js';
 import {
@@ -171,12 +172,13 @@ export class Replays {
         ...(summary.inbox && { inbox: summary.inbox }),
       };
     }
-    const ended = new AbortController();
-    const config = this.#configFor(request, log, ended.signal);
+    const [ended, doubts] = [new AbortController(), await this.#doubtsOf(request, log)];
+    const config = this.#configFor(request, log, ended.signal, doubts);
     const closed = this.#openWork({ config, request, signal: this.#closing.signal, log }).then(
       async (opened) => {
         await opened.reader.close();
-        return previewOf(opened, this.#config, []);
+        const omissions = [...opened.omissions, ...(await doubts.load()).map(({ problem }) => problem)];
+        return previewOf({ ...opened, omissions }, this.#config, []);
       },
     );
     const end = (): void => {
@@ -212,8 +214,10 @@ export class Replays {
     const request = underPlan(meant, terms);
     if (!request.dryRun) await openHandlers(this.#config, this.#log, this.#closing.signal);
     await refuseForeignInbox(this.#config, request);
+    const doubts = await this.#doubtsOf(request, log);
     const replay = {
-      config: this.#configFor(request, log, ended),
+      doubts,
+      config: this.#configFor(request, log, ended, doubts),
       live: this.#live,
       openWork: this.#openWork,
       request,
@@ -234,6 +238,7 @@ export class Replays {
       await inbox?.end(unfinished !== null);
       throw error;
     }
+    await doubts.load();
     const preview = previewOf(opened, this.#config, notesOf(request, this.#config));
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
@@ -257,8 +262,18 @@ export class Replays {
     throw await unfinishedError(this.#config, request, await this.#config.offsets.load(request.name));
   }
 
-  #configFor({ isLive }: ReplayRequest, log: Logger, ended: AbortSignal): PipelineConfig {
-    const config = inOperation(this.#config, () => ended);
+  /** The readers add further doubts. */
+  async #doubtsOf({ from }: ReplayRequest, log: Logger): Promise<LogDoubts> {
+    const doubts = new LogDoubts(this.#config);
+    const { name: pipeline, source } = this.#config;
+    if (typeof from === 'string' || !('time' in from) || databaseOf(source) === undefined) return doubts;
+    const { timeWarning } = await source.inspect({ pipeline, signal: this.#closing.signal, log });
+    if (timeWarning !== undefined) doubts.note({ name: 'commit times', problem: timeWarning, remedy: '' });
+    return doubts;
+  }
+
+  #configFor({ isLive }: ReplayRequest, log: Logger, ended: AbortSignal, doubts: LogDoubts): PipelineConfig {
+    const config = inOperation(this.#config, () => ended, doubts.note);
     const opening = { pipeline: this.#config.name, signal: this.#closing.signal, log };
     return isLive ? withPlannedRows(config, opening) : config;
   }

@@ -2,6 +2,7 @@ import {
   databaseOf,
   StrandlineError,
   type IdListStore,
+  type LogDoubt,
   type Offset,
   type OpenRequest,
   type Position,
@@ -22,6 +23,7 @@ import {
   type SavedProgress,
   type Session,
 } from '@strandline/delivery';
+import { DoubtError, LogDoubts } from './coverage/log-doubts.js';
 import { FirstStart } from './first-start/first-start.js';
 import { checkSnapshotOrder } from './first-start/snapshot-order.js';
 import { watchBoundaries } from './history/boundaries.js';
@@ -73,6 +75,9 @@ export class OwnerRecovery implements RunnerRecovery {
   readonly #firstStart: FirstStart;
   /** Only with `startFrom`. */
   readonly #start: StartProgress | undefined;
+  readonly #doubts: LogDoubts;
+  /** The doubt at which the source has stopped. The next attempt to open decides about it. */
+  #doubt: LogDoubt | null = null;
   readonly #tasks = new Tasks();
   readonly #checked = new WeakSet<Session>();
   /** The history, the pruner and the check of the latest session. */
@@ -93,11 +98,13 @@ export class OwnerRecovery implements RunnerRecovery {
     this.#repairOnly = repairOnly;
     this.#lists = listsOf(config);
     this.#onGap = config.partition === undefined ? new OnGap(config, signal, log) : undefined;
+    this.#doubts = new LogDoubts(config);
     this.#firstStart = new FirstStart(config, { pipeline: config.name, signal, log });
     this.#start = config.startFrom && this.#lists && new StartProgress(config, this.#lists, log);
   }
 
   async beforeOpen(): Promise<boolean> {
+    if (this.#doubt !== null) await this.#pass(this.#doubt);
     const { environment, startFrom } = this.#runner.config;
     if (environment !== undefined || startFrom !== undefined) {
       await this.#firstStart.prepare();
@@ -111,6 +118,8 @@ export class OwnerRecovery implements RunnerRecovery {
       ...request,
       repairOnly: this.#repairOnly,
       checkOrder: (tables) => checkSnapshotOrder(tables, this.#lists, request.pipeline),
+      // The command that delivers a repair reads no log, and reports the doubts itself.
+      onDoubt: this.#repairOnly ? undefined : this.#doubts.stop,
       load: async () => {
         const offset = await request.load();
         this.#firstStart.loaded(progress());
@@ -129,6 +138,7 @@ export class OwnerRecovery implements RunnerRecovery {
   }
 
   async recover(error: unknown, failedAt: Offset | null): Promise<void> {
+    if (this.#isAtDoubt(error)) return;
     if (!(error instanceof UncheckedServer)) return this.#repair(error, failedAt);
     this.#isRepairing = true;
     try {
@@ -176,6 +186,7 @@ export class OwnerRecovery implements RunnerRecovery {
     this.#isNewServer = false;
     if (lists !== undefined) {
       const ledger = await Ledger.read(lists, config.name);
+      this.#doubts.learn(ledger);
       // Another process may have planned the latest repair.
       this.#lastRepair = ledger.get(LAST_REPAIR);
       // The pipeline has a checkpoint now, so the starting line is no longer needed.
@@ -224,6 +235,7 @@ export class OwnerRecovery implements RunnerRecovery {
    * the next session ends at the same watermark, only reading finds that gap, and another attempt would fail too.
    */
   async reopensAfter(error: unknown, { executor }: Session): Promise<boolean> {
+    if (this.#isAtDoubt(error)) return true;
     if (!isOwn(error) || (await this.#onGap?.mayRepair(error)) !== true) return false;
     const recurs = this.#gapAt === executor.progress.watermark;
     this.#gapAt = executor.progress.watermark;
@@ -248,6 +260,23 @@ export class OwnerRecovery implements RunnerRecovery {
       ...(startFrom && { startFrom }),
       ...(undelivered !== undefined && { undelivered }),
     };
+  }
+
+  #isAtDoubt(error: unknown): boolean {
+    if (error instanceof DoubtError) this.#doubt = error.doubt;
+    return error instanceof DoubtError;
+  }
+
+  /** Throws unless an operator has accepted the doubt, or the table settles it. */
+  async #pass(doubt: LogDoubt): Promise<void> {
+    try {
+      await this.#doubts.refuse(doubt);
+    } catch (error) {
+      const maySettle = error instanceof DoubtError && doubt.occurrence !== undefined;
+      if (!maySettle || (await this.#onGap?.lacksNoRow()) !== true) throw error;
+      await this.#doubts.settle(doubt);
+    }
+    this.#doubt = null;
   }
 
   async #repair(error: unknown, failedAt: Offset | null): Promise<void> {

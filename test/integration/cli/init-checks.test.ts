@@ -73,11 +73,11 @@ class Project extends InitFolder {
   }
 
   /** A pipeline on the tenants, as the role that `init` has created. */
-  tenantPipeline(start: 'now' | 'snapshot', log = new TestLog()): Pipeline {
+  tenantPipeline(start: 'now' | 'snapshot'): Pipeline {
     const { url } = this;
     const options = { url, start, outboxes: { table: this.pattern, id: 'id', key: 'k' } };
     const pipeline = definePipeline({
-      ...{ name: this.db.name, offsets: memoryOffsets(), log, handle: () => undefined },
+      ...{ name: this.db.name, offsets: memoryOffsets(), log: new TestLog(), handle: () => undefined },
       source: this.kind === 'postgres' ? postgres(options) : mysql(options),
     });
     pipeline.finished.catch(() => undefined);
@@ -303,16 +303,19 @@ describe.each(['mysql', 'mariadb'] as const)('tables that %s hides from the user
 
     // One is visible, and the user cannot know of the other.
     await db.run(`grant select, lock tables on ${first}.* to ${db.role}`);
-    const log = new TestLog();
-    const pipeline = project.tenantPipeline('snapshot', log);
+    const doubted = { ...refused, code: 'PIPELINE_LOG_DOUBT' };
+    await expect(project.tenantPipeline('snapshot').start()).rejects.toMatchObject(doubted);
+    const pipeline = project.tenantPipeline('snapshot');
+    expect((await pipeline.verify({ accept: true })).accepted).toHaveLength(1);
     await pipeline.start();
-    expect(log.has('may miss tables')).toBe(true);
-    const unknown = { verdict: 'unknown', doubts: [{ code: 'hidden-tables' }] };
-    await expect.poll(() => pipeline.verify({ accept: true }), { timeout: 30_000 }).toMatchObject(unknown);
-    expect(await pipeline.repair()).toMatchObject(unknown);
+    await expect.poll(() => pipeline.verify(), { timeout: 30_000 }).toMatchObject({ verdict: 'complete' });
 
     // The user sees the other database, and is told which grant it lacks.
     await db.run(`grant show databases on *.* to ${db.role}`);
+    expect(await pipeline.repair()).toMatchObject({
+      verdict: 'unknown',
+      doubts: [{ code: 'hidden-tables' }],
+    });
     const [doubt] = (await pipeline.verify()).doubts;
     expect(doubt?.problem).toContain(`${second}.outbox`);
     await project.follow(doubt?.problem);

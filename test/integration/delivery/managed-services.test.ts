@@ -274,6 +274,14 @@ describe('MySQL and MariaDB', () => {
     );
     try {
       await using service = new Service(db.name, role, loginAs(db.url, admin));
+      if (kind === 'mariadb') {
+        // A privilege that the host withholds is accepted once, before the first start.
+        expect((await service.apply(['outbox'], SNAPSHOT)).code).toBe(1);
+        await using pipeline = await service.define();
+        expect(await pipeline.verify({ accept: true })).toMatchObject({
+          accepted: [{ code: 'unchecked-log' }],
+        });
+      }
       await service.init(['outbox'], SNAPSHOT);
       expect(await runManualSteps(db.url, service.steps)).toEqual([expect.stringMatching(left)]);
       await expectWorks(service, 1, () => runSql(db.url, "insert into outbox values (2, 'a', '{}')"));

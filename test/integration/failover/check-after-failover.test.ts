@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import type { OutboxReader, Source } from '@strandline/core';
 import type { PostgresServer } from '@strandline/servers';
+import { waitUntil } from '@strandline/test-kit';
 import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Cluster } from '../shared/postgres-cluster.js';
@@ -99,14 +100,53 @@ test('rows that a promoted server omits precede the later ones', async () => {
   expect(await site.pipeline.verify()).toMatchObject({ verdict: 'complete' });
 });
 
-test('without a free replication slot the check is left out with a warning', async () => {
-  await using site = await Site.with(SERIAL, { max_replication_slots: '1' });
+test('without a free replication slot, delivery waits for the check, and the status says why', async () => {
+  await using site = await Site.with(SERIAL, { max_replication_slots: '3' });
   await site.release();
-  await site.sql(row(2));
+  await site.omit(2);
+  await site.sql(row(3));
+  await site.promote();
+  await site.sql("select pg_create_physical_replication_slot('other' || n) from generate_series(1, 2) n");
+
+  const started = site.start();
+  await waitUntil('it waits', () => site.pipeline.status().notOpened === 'PIPELINE_LOG_UNCHECKED');
+  expect(JSON.stringify(site.pipeline.status())).toContain('max_replication_slots');
+  expect(site.ids).toEqual([1]);
+
+  await site.sql("select pg_drop_replication_slot('other' || n) from generate_series(1, 2) n");
+  await started;
+  await site.delivers(1, 2, 3);
+});
+
+test('without the privilege for the check, it stops until an operator accepts that once', async () => {
+  await using site = await Site.with(SERIAL);
+  await site.release();
+  await site.sql(
+    'revoke execute on function pg_copy_logical_replication_slot(name, name, boolean) from public',
+    row(2),
+  );
+  const replay = async (): Promise<string | undefined> =>
+    (await site.doctor()).find(({ check }) => check === 'postgres-replay')?.result;
+  expect(await replay()).toBe('fail');
   await site.promote();
   await site.start();
+  expect((await site.failure('PIPELINE_LOG_DOUBT')).remedy).toContain('strandline verify --accept');
+  expect(site.ids).toEqual([1]);
+
+  {
+    await using pipeline = site.define();
+    await expect(pipeline.verify()).rejects.toMatchObject({ code: 'PG_PRIVILEGE' });
+    expect(await pipeline.verify({ accept: true })).toMatchObject({ accepted: [{ code: 'unchecked-log' }] });
+  }
+  expect(await replay()).toBe('warn');
+  await site.start();
   await site.delivers(1, 2);
-  expect(site.log.fieldsOf('its log cannot be checked')).toMatchObject({ err: { code: 'PG_SLOT_LIMIT' } });
+
+  await site.release();
+  await site.promote();
+  await site.sql(row(3));
+  await site.start();
+  await site.delivers(1, 2, 3);
 });
 
 test('a repair shows its progress, and the next process continues its comparison', async () => {

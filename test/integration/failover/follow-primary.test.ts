@@ -156,6 +156,7 @@ test.each([
     // A superuser could write to a read-only server.
     await query(before, ...TABLES, "create user app identified by 'app'", 'grant all on shop.* to app');
     await query(before, 'grant replication slave, replication client on *.* to app');
+    if (start === startMariadb) await query(before, 'grant replica monitor on *.* to app');
     const asApp = (url: string): string =>
       Object.assign(new URL(url), { username: 'app', password: 'app' }).href;
     await using address = await TcpProxy.start(asApp(before));

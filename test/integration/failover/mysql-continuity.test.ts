@@ -167,7 +167,7 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     },
   );
 
-  test('tools do not stop an outbox without auto-increment, and each table that they write is named once', async () => {
+  test('tools that write other tables by statements stop it once, until the operator accepts that', async () => {
     await using app = await InitProject.create(await stock(kind), 'id int primary key, k text, payload text');
     await app.sql(
       'create database tools',
@@ -183,10 +183,29 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
       'update tools.sums set n = 1',
     );
     await app.insert(1);
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(error.remedy).toContain(`to '${app.name}'@'%'`);
+    expect(app.ids).toEqual([]);
+    await app.accept(error);
     await app.delivered(1);
-    // The warnings wait for the name of the account, which their grant has.
-    await waitUntil('both are named', () => app.log.count('.sums') >= 2);
-    expect([app.log.count('tools.sums'), app.log.count(`${app.name}.sums`)]).toEqual([1, 1]);
+  });
+
+  test('an exchanged partition stops it only if rows came with it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    const exchange = 'alter table outbox exchange partition low with table other';
+    await app.sql(
+      'create table other like outbox',
+      'alter table outbox partition by range (id) (partition low values less than (3), partition high values less than maxvalue)',
+    );
+    await app.start();
+    await app.sql(exchange, row(3));
+    await app.delivered(3);
+    await app.sql(row(1, 'other'), exchange, row(4));
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(app.ids).toEqual([3]);
+    await app.repair(error);
+    await waitUntil('the later row is delivered', () => app.ids.includes(4));
+    expect(app.ids.slice(-2)).toEqual([1, 4]);
   });
 
   test('with minimal metadata, a change of columns needs a restart, or a repair if rows were unread', async () => {
@@ -630,16 +649,19 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     await app.delivered(1, 2, 3);
   });
 
-  test('a transaction that it skipped while nobody was reading is reported', async () => {
+  test('a transaction that it skipped while nobody was reading stops it, until the operator accepts that', async () => {
     await using app = await movedToReplica();
     await app.deliver(2);
-    expect(app.log.has('skipped')).toBe(false);
     await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
     await app.insert(3);
     await replica.catchUp();
     await app.sqlOn(replica, ...ignore(''));
-    await app.deliver(4);
-    expect(app.log.count('skipped')).toBe(1);
+    await app.insert(4);
+    await app.start();
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(app.ids).toEqual([1, 2]);
+    await app.accept(error);
+    await app.delivered(1, 2, 4);
   });
 
   test('maintenance on it hides no row from the pipeline or the pruner', async () => {

@@ -309,7 +309,7 @@ describe('a change that keeps a row out of the stream', () => {
     await app.delivers(1, 3, 2);
   });
 
-  test('is assumed while the log cannot be checked', async () => {
+  test('is not passed while no slot is free to check the log', async () => {
     await using app = await Deployment.create(server);
     await app.startWithRow();
     {
@@ -318,10 +318,9 @@ describe('a change that keeps a row out of the stream', () => {
         "select pg_create_physical_replication_slot('s' || n, false, true) from generate_series(1, 8) n",
       );
       await app.sql(INSERTS_ON, row(2));
-      expect((await app.failure('PG_PUBLICATION_CHANGED')).message).toContain('two free replication slots');
+      await waitUntil('it waits', () => JSON.stringify(app.log.lines).includes('PG_SLOT_LIMIT'));
+      expect(app.ids).toEqual([1]);
     }
-    await app.until('select where not exists (select from pg_replication_slots where temporary)');
-    await app.start();
     await app.delivers(1, 2);
   });
 });

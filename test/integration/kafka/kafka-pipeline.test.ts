@@ -411,12 +411,12 @@ describe('a pipeline on a topic of Kafka', () => {
     await using shop = await KafkaShop.open(1);
     await shop.produce([0, 'a'], [0, 'b'], [0, 'c']);
     const pipeline = shop.define();
-    const replayed = async (): Promise<number> =>
-      (await (await pipeline.replay({ from: { time: '2020-01-01T00:00:00Z' } })).finished).events;
-    expect([await replayed(), shop.log.has('may have been deleted')]).toEqual([3, false]);
+    const replayed = async (): Promise<object> =>
+      (await pipeline.replay({ from: { time: '2020-01-01T00:00:00Z' } })).finished;
+    expect(await replayed()).toMatchObject({ events: 3, complete: true });
     const partitions = [{ partition: 0, offset: 2n }];
     await shop.kafka.admin.deleteRecords({ topics: [{ name: shop.topic, partitions }] });
-    expect([await replayed(), shop.log.has('may have been deleted')]).toEqual([1, true]);
+    expect(await replayed()).toMatchObject({ events: 1, complete: false });
   });
 
   it('gives a handler behind a relay the id, key, type and payload that it gets of the outbox', async () => {

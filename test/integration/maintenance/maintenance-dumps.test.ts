@@ -206,7 +206,7 @@ describe.each(['mysql', 'mariadb'] as const)('our tables on %s', (kind) => {
       url,
       `create user ${role} identified by 'secret'`,
       `grant all on ${name}.* to ${role}`,
-      `grant replication slave, replication client ${kind === 'mysql' ? ', xa_recover_admin' : ''} on *.* to ${role}`,
+      `grant replication slave, replication client ${kind === 'mysql' ? ', xa_recover_admin' : ', replica monitor'} on *.* to ${role}`,
     );
     await using service = new Service(name, role, as(url, role));
     const { stdout } = await service.apply(['outbox'], []);

@@ -35,6 +35,7 @@ describe.each(bothKinds)('what was inserted while a start snapshot was under way
       serverId: db.serverId(),
       log: new TestLog(),
       warnOnce: (): void => undefined,
+      onDoubt: (): void => undefined,
     };
     const ids = insertedBetween(live, start, end, new AbortController().signal, new IdSet(5));
     if (outcome === 'all') {

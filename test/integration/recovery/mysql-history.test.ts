@@ -253,6 +253,25 @@ describe.each(bothKinds)('a log reader on a default %s', (kind) => {
     expect(ignoring.payloads).toEqual(['last']);
   });
 
+  test('from a time includes an XA transaction that was prepared in an earlier file', async () => {
+    const server = await own.fresh(kind);
+    await using db = await outboxDatabase(kind, server.url);
+    const xa = await createConnection({ uri: db.url, allowPublicKeyRetrieval: true });
+    await xa.query("XA START 'x'");
+    await insert(xa, 'prepared');
+    await xa.query("XA END 'x'");
+    await xa.query("XA PREPARE 'x'");
+    await withConnection(server.url, (sql) => sql.query('flush binary logs'));
+    await insert(db.pool, 'earlier');
+    const time = await nextSecond(db);
+    await xa.query("XA COMMIT 'x'");
+    await xa.end();
+    await insert(db.pool, 'last');
+    await using reader = await BesideOwner.start(db.url, { time });
+    await reader.until('the last event came', () => reader.payloads.includes('last'));
+    expect(reader.payloads).toEqual(['prepared', 'last']);
+  });
+
   test('needs no more privileges than an owner', async () => {
     await using db = await outboxDatabase(kind);
     await using user = await userWith(db, ['REPLICATION SLAVE', 'REPLICATION CLIENT', 'SELECT']);

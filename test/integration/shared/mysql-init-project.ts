@@ -223,6 +223,12 @@ export class InitProject extends InitFolder {
     await this.start();
   }
 
+  /** Accepts the doubt with the command that its error prints, and starts again. */
+  async accept({ remedy }: StrandlineError, exitCode = 0): Promise<void> {
+    await this.#run(printed(remedy, /`strandline (verify --accept.*?)`/), exitCode);
+    await this.start();
+  }
+
   /** Moves the offset as the error says, runs the repair that follows, and starts again. */
   async moveAndRepair(error: StrandlineError): Promise<void> {
     await this.#run(printed(error.remedy, /`strandline (offsets set.*?)`/));

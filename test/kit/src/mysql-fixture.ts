@@ -130,7 +130,7 @@ async function createReader(
     `GRANT CREATE, SELECT, INSERT, UPDATE, DELETE ON strandline_${database}.* TO ${account}`,
     ...(kind === 'mysql'
       ? [`GRANT XA_RECOVER_ADMIN ON *.* TO ${account}`, `GRANT LOCK TABLES ON ${database}.* TO ${account}`]
-      : []),
+      : [`GRANT REPLICA MONITOR ON *.* TO ${account}`]),
   ];
   for (const statement of statements) await connection.query(statement);
 }

@@ -10,6 +10,8 @@ export interface Finding {
    * fault, or the check could not be made.
    */
   readonly result: 'pass' | 'warn' | 'fail';
+  /** From a source: the name of the `LogDoubt` with which the pipeline will stop after a failover, unless it has been accepted. */
+  readonly doubt?: string;
   /** The setting or state that was found. */
   readonly found: string;
   /** Why it matters. */
@@ -23,7 +25,7 @@ export interface Finding {
 }
 
 /** What a check says of the facts. */
-export type Verdict = Pick<Finding, 'result' | 'found' | 'remedy' | 'commands' | 'causeCode'>;
+export type Verdict = Pick<Finding, 'doubt' | 'result' | 'found' | 'remedy' | 'commands' | 'causeCode'>;
 
 /** One check: a judgement of facts that were gathered before. */
 export interface Check<Facts> {

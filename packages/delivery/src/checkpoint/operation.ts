@@ -1,4 +1,4 @@
-import { databaseOf, SOURCE_OPERATION, type OperationCheckpoints } from '@strandline/core';
+import { databaseOf, SOURCE_OPERATION, type OperationCheckpoints, type OnDoubt } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import { withRequestFields } from '../support/request-fields.js';
 import { overlay } from '../support/overlay.js';
@@ -8,11 +8,19 @@ import { overlay } from '../support/overlay.js';
  * sessions, and a change of server fails the next call with a transient error. Other sources than our SQL ones have no such view.
  *
  * @param current a signal that aborts when the operation has ended. Later calls are as independent as those of `config`.
+ * @param onDoubt receives the doubts of all its readers
  */
-export function inOperation(config: PipelineConfig, current: () => AbortSignal): PipelineConfig {
+export function inOperation(
+  config: PipelineConfig,
+  current: () => AbortSignal,
+  onDoubt?: OnDoubt,
+): PipelineConfig {
   const { source, deadLetters } = config;
   if (databaseOf(source) === undefined) return config;
-  const pinned = { ...config, source: withRequestFields(source, () => ({ [SOURCE_OPERATION]: current() })) };
+  const pinned = {
+    ...config,
+    source: withRequestFields(source, () => ({ [SOURCE_OPERATION]: current(), onDoubt })),
+  };
   if (deadLetters?.checkpoints === undefined) return pinned;
   const store: OperationCheckpoints = deadLetters.checkpoints;
   const server = store.server?.bind(store);

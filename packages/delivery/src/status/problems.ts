@@ -260,6 +260,11 @@ function* readinessProblems(details: InstanceDetails, facts: ProblemFacts): Gene
     yield awaitsTransaction(state === 'running' ? 'REOPENING' : 'NOT_RUNNING', 'the start', details.waitsFor);
     return;
   }
+  if (state === 'starting' && notOpened !== null) {
+    const message = `the pipeline waits to start (${notOpened})`;
+    yield problem('NOT_RUNNING', message, adviceFor(details.fault));
+    return;
+  }
   if (state !== 'running' && state !== 'standby') {
     // Only the code: an error's message may contain a key.
     const code = typeof error?.code === 'string' ? ` (${error.code})` : '';

@@ -63,6 +63,10 @@ export type PipelineErrorCode =
   | 'PIPELINE_STORE_BEHIND'
   /** After a change of server, the log omits rows or has them at other positions. Run `strandline verify --repair`. */
   | 'PIPELINE_LOG_INCOMPLETE'
+  /** The log may lack events, and the pipeline cannot find out. Remove the cause, or accept the doubt once with `strandline verify --accept`. */
+  | 'PIPELINE_LOG_DOUBT'
+  /** Delivery waits until the log can be compared with the table, as for a free replication slot. Transient. Remove the cause in the message. */
+  | 'PIPELINE_LOG_UNCHECKED'
   /** 10,000 calls of `waitFor` are already waiting. Transient. Try again later, or use a shorter timeout. */
   | 'PIPELINE_WAITERS'
   /** The pipeline in `startFrom` has no history or another mapping, or the range lacks events. Follow the message. */

@@ -1,7 +1,6 @@
 import type {
   DiagnosisRequest,
   Finding,
-  Logger,
   LogReader,
   LogReaderRequest,
   LogState,
@@ -76,7 +75,9 @@ export class PartitionSource implements Source {
       const topic = new TopicLog(cluster, config);
       const identity = await this.#identity(topic);
       const first = await offsetFrom(from, config.topic, this.#partition, topic, identity);
-      if (typeof from === 'object' && 'time' in from) await this.#warnOfDeleted(first, topic, log);
+      // Kafka keeps no timestamps of deleted records, so unless an older record is left, those may have followed the time too.
+      const isFromTime = typeof from === 'object' && 'time' in from;
+      const mayLackEarlier = isFromTime && first > 0 && first <= (await topic.bounds(this.#partition)).start;
       const mapper = new RecordMapper(config);
       const fetcher = new Fetcher({ cluster, config, topic, mapper, purpose: 'fetch', log });
       signal.throwIfAborted();
@@ -84,7 +85,7 @@ export class PartitionSource implements Source {
       const closing = (): void => {
         cluster.close();
       };
-      return new PartitionReader({ identity, feed, fetcher, signal, closing });
+      return new PartitionReader({ identity, mayLackEarlier, feed, fetcher, signal, closing });
     } catch (error) {
       cluster.close();
       throw error;
@@ -144,18 +145,6 @@ export class PartitionSource implements Source {
   async #identity(topic = this.#context.topic): Promise<SourceIdentity> {
     const { clusterId, id } = await topic.metadata();
     return identityOf(clusterId, this.#context.config.topic, id, this.#partition);
-  }
-
-  /**
-   * Kafka keeps no timestamps of deleted records, so this only warns. An error would reject every start time on a topic
-   * with one quiet partition.
-   */
-  async #warnOfDeleted(first: number, topic: TopicLog, log: Logger): Promise<void> {
-    if (first === 0 || first > (await topic.bounds(this.#partition)).start) return;
-    log.warn(
-      { position: positionOf(this.#partition, first) },
-      'the partition has no record older than the start time, so records after that time may have been deleted too',
-    );
   }
 
   /** Throws if `next` is outside the log. */

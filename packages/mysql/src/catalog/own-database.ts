@@ -5,6 +5,8 @@ import { readLogin } from './server.js';
 import type { QualifiedName } from './sql-tokens.js';
 
 export const STARTS_TABLE = 'strandline_starts';
+/** Of the tables with which pruning exchanges old partitions. */
+export const PRUNED_PREFIX = 'strandline_pruned_';
 
 /** False also if this user has no privilege in it. */
 export async function hasDatabase(sql: MysqlClient, name: string): Promise<boolean> {

@@ -1,3 +1,4 @@
+import type { LogDoubt } from '@strandline/core';
 import { errnoOf, messageOf, mysqlErrorKind, type MysqlClient } from '@strandline/sql';
 import { queryRows, type Row } from '../connection/connection.js';
 import { isGaleraReady, isInGalera } from './galera.js';
@@ -25,9 +26,17 @@ const VARIABLES = [
   ...APPLIER_SETTINGS.flatMap((suffix) => [`replica_${suffix}`, `slave_${suffix}`]),
 ];
 
+export const HIDDEN_CHANNELS: LogDoubt = {
+  name: 'hidden replication channels',
+  problem:
+    "This user may not list the server's replication channels, so a filter that excludes the outbox would go unnoticed.",
+  remedy: 'Run: grant replica monitor on *.* to <user>;',
+};
+
 export interface Replication {
   /** The status and filters of each channel from which the server replicates. */
   readonly channels: readonly Settings[];
+  readonly mayList: boolean;
   /** This user may not list the channels, and the server may have some that `channels` lacks. */
   readonly mayHaveMore: boolean;
   /** log_replica_updates */
@@ -51,6 +60,7 @@ export async function readReplication(
     listed === null && ((await hasRunningChannel(sql)) || (hasReplicated && !isWritable(variables)));
   return {
     channels: listed ?? (hasDefaultChannel ? [variables] : []),
+    mayList: listed !== null,
     mayHaveMore: listed === null && (hasReplicated || server.flavour === 'mysql'),
     logsReplicated: (variables.get('log_replica_updates') ?? variables.get('log_slave_updates')) === 'ON',
     isWritable: isWritable(variables),

@@ -3,7 +3,7 @@ import type { MysqlClient } from '@strandline/sql';
 import { MysqlSourceError } from '../config/errors.js';
 import { compareFiles, formatPosition, type LogPosition } from '../position/position.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
-import { checkContinuity, type Continuity } from './continuity.js';
+import { checkContinuity, reportFindings, type Continuity } from './continuity.js';
 import { checkCoverage, type Coverage } from './log-coverage.js';
 
 /** Milliseconds between checks, unless `silenceTimeout` is shorter. */
@@ -11,7 +11,10 @@ const INTERVAL = 5_000;
 /** Milliseconds that a batch without events waits, so that traffic on other tables does not cause constant polling. */
 const IDLE_DELAY = 20;
 
-type LogOptions = Pick<LiveLogOptions, 'table' | 'outboxes' | 'log' | 'config' | 'pending' | 'warnOnce'>;
+type LogOptions = Pick<
+  LiveLogOptions,
+  'table' | 'outboxes' | 'log' | 'config' | 'pending' | 'warnOnce' | 'onDoubt'
+>;
 
 /** Repeats the continuity check while one dump is open. */
 export class ContinuityWatch {
@@ -44,7 +47,7 @@ export class ContinuityWatch {
 
   /** @param position up to which events have been handed over */
   async check(position: LogPosition): Promise<void> {
-    const { table, outboxes, log, warnOnce } = this.#live;
+    const { table, outboxes, log } = this.#live;
     const now = await checkContinuity({
       sql: this.#sql,
       table,
@@ -53,7 +56,7 @@ export class ContinuityWatch {
       position,
       verified: this.#verified,
     });
-    if (now.warning !== null) warnOnce(...now.warning);
+    reportFindings(now, this.#live);
     this.#coverage = now;
     this.#verified = position;
     this.#due = false;

@@ -17,6 +17,7 @@ import {
   type LogPosition,
 } from '../position/position.js';
 import { isoTime } from '../protocol/file-creation.js';
+import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { purged } from '../protocol/log-errors.js';
 import { checkDomains, checkGtidSet, withoutDeletedDomains } from './gtid-history.js';
 import { inCurrentMode } from './gtid-mode.js';
@@ -38,6 +39,7 @@ interface ContinuityRequest extends SourceTables {
 
 /** The result of a successful check. */
 export interface Continuity extends Coverage {
+  readonly lacksTable: boolean;
   /** The server as it is now. */
   readonly facts: ServerFacts;
   /** Where a dump must start to continue from the position. */
@@ -66,14 +68,20 @@ export async function checkContinuity(request: ContinuityRequest): Promise<Conti
   const check = { ...request, facts, watermark, files: await LogFiles.read(sql, facts.server) };
   const sameLog = await checkFile(check);
   const start = verified === undefined ? await resumeAt(check, sameLog) : await keepReading(check, sameLog);
-  const caution: typeof coverage.warning =
-    table !== null && type === null
-      ? [
-          'The outbox table no longer exists under its configured name.',
-          warning('MYSQL_TABLE_MISSING', 'Create it again, or correct outbox.table.'),
-        ]
-      : coverage.warning;
-  return { ...coverage, warning: caution, facts, start };
+  return { ...coverage, lacksTable: table !== null && type === null, facts, start };
+}
+
+/** Reports the findings of a check that has passed. Throws at a doubt that nobody has accepted. */
+export function reportFindings(
+  { doubts, lacksTable }: Continuity,
+  { onDoubt, warnOnce }: Pick<LiveLogOptions, 'onDoubt' | 'warnOnce'>,
+): void {
+  for (const doubt of doubts) onDoubt(doubt);
+  if (lacksTable)
+    warnOnce(
+      'The outbox table no longer exists under its configured name.',
+      warning('MYSQL_TABLE_MISSING', 'Create it again, or correct outbox.table.'),
+    );
 }
 
 /** Whether the server still has the position's file. A reset or a restore reuses file names, and GTIDs with them. */

@@ -1,8 +1,8 @@
-import { advise, givingUp, strandline, warning } from '@strandline/core';
+import { advise, givingUp, strandline, type LogDoubt } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { binlogOff, logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
 import { excludingFilter } from '../catalog/replication-filters.js';
-import { readReplication } from '../catalog/replication.js';
+import { HIDDEN_CHANNELS, readReplication } from '../catalog/replication.js';
 import { isPassingReader, READ_ONLY_VARIABLES, readVariables, type ServerFacts } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
 import type { SourceTables } from '../catalog/source-tables.js';
@@ -11,14 +11,13 @@ import { keepCommitOrder } from '../config/advice.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { completeUpTo, LOG_OTHER_NODES, recover, setOffset } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
-import type { Warn } from '../protocol/warn.js';
 
 export interface Coverage {
   /** The end of the log before the settings were read: the check is valid up to here. */
   readonly end: FilePosition;
   readonly isReplica: boolean;
-  /** A possible gap that the check could not rule out. */
-  readonly warning: Parameters<Warn> | null;
+  /** The possible gaps that the check could not rule out. */
+  readonly doubts: readonly LogDoubt[];
 }
 
 /**
@@ -110,21 +109,14 @@ export async function checkCoverage(
   return {
     end: status.at,
     isReplica: channels.length > 0 || mayHaveMore,
-    warning: warningOf([...new Set(excluding)], mayHaveMore),
+    doubts: [...[...new Set(excluding)].map(filterDoubt), ...(mayHaveMore ? [HIDDEN_CHANNELS] : [])],
   };
 }
 
-function warningOf(filters: readonly string[], mayHaveMore: boolean): Parameters<Warn> | null {
-  if (filters.length > 0)
-    return [
-      `The replication filter ${filters.join(' and ')} excludes the outbox: ` +
-        "rows inserted on that channel's source are not delivered.",
-      warning('MYSQL_NOT_LOGGED', 'If the application writes events there, connect to that server.'),
-    ];
-  return mayHaveMore
-    ? [
-        'Only the default replication connection is checked for filters.',
-        warning('MYSQL_PRIVILEGE', 'To check all, run: grant replica monitor on *.* to <user>;'),
-      ]
-    : null;
+function filterDoubt(filter: string): LogDoubt {
+  return {
+    name: `replication filter ${filter}`,
+    problem: `The replication filter ${filter} excludes the outbox, so rows inserted on that channel's source are not in this log.`,
+    remedy: 'If the application writes events there, connect to that server.',
+  };
 }

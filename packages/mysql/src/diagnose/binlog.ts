@@ -1,4 +1,5 @@
 import { answerOf, fail, pass, warn, type Check, type Verdict } from '@strandline/core';
+import { HIDDEN_CHANNELS } from '../catalog/replication.js';
 import { logsDatabase } from '../catalog/binlog.js';
 import { binlogSettings, hasBinlog, type BinlogSetting } from '../catalog/server.js';
 import { adviceFor, asGrantor, changeSetting, keepCommitOrder } from '../config/advice.js';
@@ -57,6 +58,12 @@ export const BINLOG_CHECKS: readonly Check<MysqlFacts>[] = [
     check: 'mysql-replica-updates',
     why: 'A replica with log_replica_updates = OFF does not log what it replicates.',
     judge: replicaVerdict,
+  },
+  {
+    /** On MariaDB, the user has `REPLICA MONITOR`, or an operator has accepted its absence. */
+    check: 'mysql-replica-channels',
+    why: 'On a server that has been a replica, as after a failover, the pipeline stops unless it can check the replication filters.',
+    judge: channelsVerdict,
   },
   {
     /** Parallel appliers preserve the order of commits. */
@@ -124,6 +131,12 @@ function replicaVerdict({ replication, server }: MysqlFacts): Verdict {
         'log_replica_updates OFF, and the server is a replica',
         'Connect to the primary, or start this server with log_replica_updates (log_slave_updates) = ON.',
       );
+}
+
+function channelsVerdict({ replication, server }: MysqlFacts): Verdict | null {
+  if (server.flavour !== 'mariadb' || answerOf(replication).mayList) return null;
+  const remedy = asGrantor(`grant replica monitor on *.* to ${server.user};`);
+  return { ...warn(HIDDEN_CHANNELS.problem, remedy), doubt: HIDDEN_CHANNELS.name };
 }
 
 function commitOrderVerdict({ replication, server, service }: MysqlFacts): Verdict | null {

@@ -1,3 +1,4 @@
+import type { OnDoubt } from '@strandline/core';
 import type { MysqlEvent, TransactionContext } from '../position/event.js';
 import { ExecutedGtidTracker, type Flavour, type SplitGtid } from '../position/gtids.js';
 import { compareFiles, formatPosition, WHOLE, type FilePosition } from '../position/position.js';
@@ -68,6 +69,7 @@ export interface AssemblerOptions {
   defers?(map: TableMapEvent, at: FilePosition): boolean;
   /** The server left out a replicated transaction after this position. */
   skipped(position: string): void;
+  readonly onDoubt: OnDoubt;
   /** Whether a position is at or before the one from which the dump continues. */
   isSettled(position: string): boolean;
   /** Called for any other statement, such as DDL. Throws if the rows after it cannot be decoded. */
@@ -324,10 +326,14 @@ export class Assembler {
     return isReplicated && nextPosition - this.#afterBegin - size < 2 * HEADER_LENGTH;
   }
 
-  #statement({ query, schema, statusVars }: Omit<LoggedStatement, 'generatedId'>): void {
+  #statement({ query, schema, statusVars }: Omit<LoggedStatement, 'generatedId' | 'place'>): void {
     const { outbox } = this.#options;
     const group = this.#open();
-    const gap = outbox.apply({ query, schema, statusVars, generatedId: this.#generatedId });
+    const place = group.gtid || `${this.#options.server} ${group.at.file}:${String(group.at.offset)}`;
+    const statement = { query, schema, statusVars, generatedId: this.#generatedId, place };
+    const gap = outbox.apply(statement, (doubt) => {
+      if (!this.#options.isSettled(this.#positionsOf(group).position(WHOLE))) this.#options.onDoubt(doubt);
+    });
     this.#generatedId = false;
     if (gap !== null) this.#stopAt(gap);
     this.#options.statement(query, schema, group);

@@ -1,4 +1,4 @@
-import type { Logger, Position } from '@strandline/core';
+import type { Logger, OnDoubt, Position } from '@strandline/core';
 import type { ServerFacts } from '../catalog/server.js';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { MysqlConfig } from '../config/config.js';
@@ -26,4 +26,6 @@ export interface LiveLogOptions extends SourceTables {
   readonly log: Logger;
   /** Logs a warning unless it was logged before. */
   readonly warnOnce: Warn;
+  /** Completes the account in a remedy. */
+  readonly onDoubt: OnDoubt;
 }

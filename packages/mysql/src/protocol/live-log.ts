@@ -1,4 +1,3 @@
-import { advise, givingUp, warning } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import type { LiveLogOptions } from './live-log-options.js';
 import { Assembler } from './assembler.js';
@@ -15,9 +14,6 @@ import { faultOf } from './log-errors.js';
 import { compareFiles, formatPosition, type FilePosition } from '../position/position.js';
 import type { GroupStart, DumpPlan } from '../position/dump-plan.js';
 import { TableMappers } from './table-mappers.js';
-import { setOffset } from '../config/remedies.js';
-
-const SKIPPED = 'The server filtered or skipped a replicated transaction after this position.';
 
 /** Why a live log ended. */
 interface Failure {
@@ -103,7 +99,7 @@ export class LiveLog {
   }
 
   #assemblerOf(reading: DumpPlan, outbox: SourceTracker, read: () => number): Assembler {
-    const { facts, pending, resumes, rollbacks, warnOnce } = this.#options;
+    const { facts, pending, resumes, rollbacks, onDoubt } = this.#options;
     return new Assembler(
       {
         flavour: facts.flavour,
@@ -111,16 +107,12 @@ export class LiveLog {
         outbox,
         resumesAt: resumes?.server === facts.server ? resumes.at : null,
         sequences: this.#sequences,
+        onDoubt,
         skipped: (position) => {
-          warnOnce(SKIPPED, {
-            position,
-            ...warning(
-              'MYSQL_NOT_LOGGED',
-              givingUp(
-                advise`If that inserted outbox rows, stop the pipeline, connect it to the primary, and run ${setOffset(position)}, which repeats the events since.`,
-                'any events before that position that are still unhandled',
-              ),
-            ),
+          onDoubt({
+            name: `skipped transactions of ${facts.server}`,
+            problem: `This server filters or skips replicated transactions, as after ${position}, and they may have inserted outbox rows.`,
+            remedy: 'Connect the pipeline to the primary.',
           });
         },
         rollbacks,

@@ -1,6 +1,7 @@
-import { advise, strandline, warning } from '@strandline/core';
+import { advise, strandline, type LogDoubt, type OnDoubt } from '@strandline/core';
 import type { MatchedTables } from '../catalog/outboxes.js';
 import { mentionsAny } from '../catalog/outbox-writers.js';
+import { PRUNED_PREFIX } from '../catalog/own-database.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf, sourceOf, type Effect, type Write } from '../catalog/statement-effects.js';
 import { sameName, type TableFacts } from '../catalog/table.js';
@@ -17,6 +18,8 @@ export interface LoggedStatement {
   readonly statusVars: string;
   /** The statement or one of its triggers generated an auto-increment value. */
   readonly generatedId: boolean;
+  /** Identifies its transaction for every reader. */
+  readonly place: string;
 }
 
 interface Outbox extends Pick<
@@ -54,13 +57,20 @@ export class OutboxTracker {
   }
 
   /** Returns the gap that the statement may leave in the stream, if any. */
-  apply(statement: LoggedStatement): Gap | null {
+  apply(statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
     const wasRenamed = this.renamed;
     let gap: Gap | null = null;
     for (const effect of effectsOf(statement.query, statement.schema)) {
       this.#table.writers.learn(effect, statement.query);
       this.#follow(effect);
-      if (effect.kind === 'write') gap ??= this.#checkWrite(effect, statement);
+      // Pruning exchanges a partition with an empty table of its own.
+      if (
+        effect.kind === 'attach' &&
+        this.isOutbox(effect.target) &&
+        !statement.query.includes(PRUNED_PREFIX)
+      )
+        onDoubt(attached(effect.target, statement));
+      if (effect.kind === 'write') gap ??= this.#checkWrite(effect, statement, onDoubt);
       if (effect.kind === 'define' && effect.program === 'view')
         gap ??= this.#checkView(effect.target, statement);
     }
@@ -83,16 +93,6 @@ export class OutboxTracker {
         return;
       case 'drop':
         if (this.#isConfigured(effect.target)) this.#behindView = false;
-        return;
-      case 'attach':
-        if (this.isOutbox(effect.target))
-          this.#warn(
-            'A partition or tablespace of the outbox was replaced; the rows that came with it are not delivered.',
-            warning(
-              'MYSQL_TABLE_CHANGED',
-              advise`If they are events, run ${strandline('verify')}, which lists them.`,
-            ),
-          );
         return;
       default:
     }
@@ -120,7 +120,7 @@ export class OutboxTracker {
     return isFollowed ? null : replacedByView(this.#table.label);
   }
 
-  #checkWrite(write: Write, statement: LoggedStatement): Gap | null {
+  #checkWrite(write: Write, statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
     const { writers } = this.#table;
     const { verb, inserts, targets } = write;
     if (inserts && targets.some((target) => this.isOutbox(target))) return changedByStatement(verb, 'known');
@@ -130,10 +130,11 @@ export class OutboxTracker {
     if (writers.complete || (targets.length > 0 && others.length === 0)) return null;
     if (this.#isSuspect(others, statement)) return changedByStatement(verb, 'hidden');
     const names = others.map(({ schema, name }) => `${schema}.${name}`).join(', ');
-    this.#warn(
-      `A write to ${names} was logged as a statement. It shows no sign of an outbox insert, but this user cannot see triggers, views and routines.`,
-      warning('MYSQL_STATEMENT', `To have them checked, run: ${SEE_PROGRAMS}`),
-    );
+    onDoubt({
+      name: 'writes logged as statements',
+      problem: `The log has writes as statements, such as one to ${names}. They show no sign of an outbox insert, but this user cannot see triggers, views and routines.`,
+      remedy: `To have them checked, run: ${SEE_PROGRAMS}`,
+    });
     return null;
   }
 
@@ -175,4 +176,13 @@ export class OutboxTracker {
   #isRenamed(name: QualifiedName): boolean {
     return this.#renamedTo !== null && sameName(name, this.#renamedTo, this.#table.ignoresCase);
   }
+}
+
+function attached({ schema, name }: QualifiedName, { place }: LoggedStatement): LogDoubt {
+  return {
+    name: `rows attached at ${place}`,
+    occurrence: place,
+    problem: `A partition or tablespace of ${schema}.${name} was replaced, and the log lacks any rows that came with it.`,
+    remedy: advise`If they are events, and the pipeline has a history, run ${strandline('verify', '--repair')} to deliver them.`,
+  };
 }

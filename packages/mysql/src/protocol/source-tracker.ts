@@ -1,4 +1,4 @@
-import { advise, strandline, warning } from '@strandline/core';
+import { advise, strandline, warning, type OnDoubt } from '@strandline/core';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import type { Flavour } from '../position/gtids.js';
@@ -48,7 +48,7 @@ export class SourceTracker {
   }
 
   /** Returns the gap that the statement may leave in the stream, if any. Throws if reading must stop at a dropped outbox. */
-  apply(statement: LoggedStatement): Gap | null {
+  apply(statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
     if (this.#drops?.apply(statement.query, statement.schema) === true) {
       if (this.#stopping !== null) throw this.#drops.error(this.#stopping);
       this.#warn(
@@ -56,7 +56,7 @@ export class SourceTracker {
         warning('MYSQL_TABLE_CHANGED', advise`Run ${strandline('verify')}, which lists any missed rows.`),
       );
     }
-    const gaps = [this.#single?.apply(statement), this.#several?.apply(statement)];
+    const gaps = [this.#single?.apply(statement, onDoubt), this.#several?.apply(statement, onDoubt)];
     return gaps[0] ?? gaps[1] ?? null;
   }
 }

@@ -11,6 +11,7 @@ import {
 } from '@strandline/sql';
 import { withLease } from '../connection/lease.js';
 import { queryRows } from '../connection/connection.js';
+import { PRUNED_PREFIX } from '../catalog/own-database.js';
 import type { TableFacts } from '../catalog/table.js';
 import { hasPrepared } from '../catalog/undecided-xa.js';
 import type { AgeTest } from './row-time.js';
@@ -19,8 +20,6 @@ import { readAccount } from '../connection/account.js';
 /** to_days('1970-01-01') */
 const DAYS_BEFORE_1970 = 719_528;
 const DAY = 86_400_000;
-
-const TABLE_PREFIX = 'strandline_pruned_';
 
 /**
  * Prunes range partitions on the time column. A partition whose upper bound is old enough is exchanged with an empty
@@ -138,7 +137,7 @@ export class Partitions {
       this.#sql,
       `select table_name as name, table_comment as comment from information_schema.tables
        where table_schema = ? and left(table_name, ?) = ? and table_type = 'BASE TABLE'`,
-      [schema, TABLE_PREFIX.length, TABLE_PREFIX],
+      [schema, PRUNED_PREFIX.length, PRUNED_PREFIX],
     );
     const before = this.#commentOf('');
     return rows.flatMap(({ name = '', comment }) =>
@@ -178,7 +177,7 @@ export class Partitions {
 
   #exchangeTableOf(partition: string): string {
     const hash = createHash('sha256').update(`${this.#table.label}/${partition}`).digest('hex').slice(0, 16);
-    return quoteTable({ schema: this.#table.schema, name: `${TABLE_PREFIX}${hash}` });
+    return quoteTable({ schema: this.#table.schema, name: `${PRUNED_PREFIX}${hash}` });
   }
 
   #commentOf(partition: string): string {

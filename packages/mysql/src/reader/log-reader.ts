@@ -38,6 +38,7 @@ interface Opened {
 /** Reads the binlog beside the owner, without a lock or an offset, and under a server id of its own. */
 export class MysqlLogReader implements LogReader {
   readonly identity: SourceIdentity;
+  readonly mayLackEarlier: boolean;
   readonly #order: PositionOrder;
   readonly #files: LogFiles;
   readonly #log: LogFollower;
@@ -59,7 +60,7 @@ export class MysqlLogReader implements LogReader {
   ): Promise<MysqlLogReader> {
     try {
       const found = await withSession(live.connector, async (sql) => ({
-        start: await readerStart(live, identity, sql, from),
+        start: await readerStart(live, identity, sql, from, signal),
         head: formatPoint(live.facts.server, await readLogEnd(sql, live.facts)),
         files: await LogFiles.read(sql, live.facts.server),
       }));
@@ -88,10 +89,11 @@ export class MysqlLogReader implements LogReader {
   private constructor(
     live: LogOptions,
     identity: MysqlIdentity,
-    { start: { position, after, since }, connected, files }: Opened,
+    { start: { position, after, since, mayLackEarlier = false }, connected, files }: Opened,
     signal: AbortSignal,
   ) {
     this.identity = identity;
+    this.mayLackEarlier = mayLackEarlier;
     this.#start = formatPosition(position);
     this.#since = since;
     this.#files = files;

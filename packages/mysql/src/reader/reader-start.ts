@@ -8,6 +8,7 @@ import { resumePoint } from '../continuity/resume-point.js';
 import { parseLogPosition, positionAt, type LogPoint, type LogPosition } from '../position/position.js';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { creationTimeOf } from '../protocol/file-creation.js';
+import { preparedEarlier } from './earlier-prepares.js';
 import { pointBeforeTime } from './log-history.js';
 
 /** Where a reader begins. */
@@ -17,6 +18,8 @@ export interface ReaderStart {
   readonly after: LogPosition | null;
   /** Events that committed before this time, in Unix seconds, are skipped. */
   readonly since: number | null;
+  /** An XA transaction that commits later was prepared in a file that has been purged. */
+  readonly mayLackEarlier?: boolean;
 }
 
 /** Resolves a start in the current log. Connecting then checks whether the log can be read from there. */
@@ -25,6 +28,7 @@ export async function readerStart(
   identity: MysqlIdentity,
   sql: MysqlClient,
   from: LogStart,
+  signal: AbortSignal,
 ): Promise<ReaderStart> {
   const { facts, config } = live;
   const at = (start: LogPoint, since: number | null = null): ReaderStart => ({
@@ -39,7 +43,13 @@ export async function readerStart(
   }
   if ('time' in from) {
     const since = secondsOf(from.time);
-    return at(await pointBeforeTime(live, sql, since), since);
+    const point = await pointBeforeTime(live, sql, since);
+    const { at: end } = await readLogEnd(sql, facts);
+    const earlier = await preparedEarlier(live, { start: point.at, end }, signal);
+    if (earlier.size === 0) return at(point, since);
+    const oldest = await readLogStart(sql, facts);
+    const purged = await preparedEarlier(live, { start: oldest.at, end }, signal);
+    return { ...at(oldest, since), mayLackEarlier: !purged.isDisjointFrom(earlier) };
   }
   checkIdentity({ identity: from.identity, watermark: from.after }, identity);
   const saved = { identity: from.identity, watermark: from.after, completed: [] };

@@ -210,7 +210,7 @@ function wantedGrants(
     ...want(!isMysql, {
       privileges: ['replica monitor'],
       target: GLOBAL,
-      why: 'Optional: lets the user check that no replication filter excludes the outbox.',
+      why: 'Lets the user check that no replication filter excludes the outbox. If the host withholds it, accept that once with verify --accept.',
       isOptional: true,
     }),
     ...want(isMysql && checksXa(start, demands), {

@@ -1,7 +1,7 @@
 import type { MysqlClient } from '@strandline/sql';
 import { readFacts } from '../catalog/server.js';
 import { tablesOf } from '../catalog/source-tables.js';
-import { checkContinuity, type Continuity } from '../continuity/continuity.js';
+import { checkContinuity, reportFindings, type Continuity } from '../continuity/continuity.js';
 import { identityOf } from '../continuity/identity.js';
 import { lineageOf } from '../continuity/lineage.js';
 import type { LogPoint, LogPosition } from '../position/position.js';
@@ -77,7 +77,7 @@ export async function checkBeforeDump(
   sql: MysqlClient,
   position: LogPosition,
 ): Promise<Continuity> {
-  const { table, outboxes, log, warnOnce } = live;
+  const { table, outboxes, log } = live;
   const server = { sql, creationTimeOf: (file: string) => creationTimeOf(live, sql, file) };
   // A reconnect can reach another node, whose GTIDs would pass the continuity check whatever they mean.
   if (live.facts.galera !== null) {
@@ -86,6 +86,6 @@ export async function checkBeforeDump(
     if (lineage.kind === 'unrelated' && lineage.refusal !== undefined) throw lineage.refusal;
   }
   const continuity = await checkContinuity({ ...server, table, outboxes, log, position });
-  if (continuity.warning !== null) warnOnce(...continuity.warning);
+  reportFindings(continuity, live);
   return continuity;
 }

@@ -233,7 +233,7 @@ async function firstSnapshot(
   open: StartRequest,
 ): Promise<StartingPoint> {
   return withSnapshot(live, open, async (sessions, tables) => {
-    await checkCoverage(sessions.locker, live.facts, live);
+    for (const doubt of (await checkCoverage(sessions.locker, live.facts, live)).doubts) live.onDoubt(doubt);
     await refusePrepared(sessions.locker, live.config);
     endDryRun(open);
     const boundary = await openSnapshot(

@@ -121,7 +121,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
       log,
       config.partitioned
         ? partitionedOpener(config.partitioned, runner.offsets)
-        : (replay) => replayGaps.beforeReplay().then(() => openWork(replay)),
+        : (replay) => replayGaps.checkIfNew().then(() => openWork(replay)),
       {
         name,
         offsets: config.offsets,

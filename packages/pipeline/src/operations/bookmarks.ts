@@ -1,4 +1,4 @@
-import { warning, type Bookmark, type Finding, type IdListStore, type LogState } from '@strandline/core';
+import { type Bookmark, type Finding, type IdListStore, type LogState } from '@strandline/core';
 import {
   errorFields,
   isDiscarded,
@@ -106,15 +106,8 @@ export class BookmarkOperations implements BookmarkClient {
       if (lists !== undefined) await saveBacklog(config, lists, bookmark, at, signal);
     } catch (error) {
       log.warn(
-        {
-          bookmark: bookmark.name,
-          err: errorFields(error),
-          ...warning(
-            'REPLAY_INCOMPLETE',
-            'Note the keys that are held, retrying or parked now, and name them in a file if you rebuild from this bookmark.',
-          ),
-        },
-        'The bookmark was created, but the unhandled events could not be noted. The keys changed since it may lack those that are now held, retrying or parked.',
+        { bookmark: bookmark.name, err: errorFields(error) },
+        'The bookmark was created, but the unhandled events could not be noted. A rebuild since it goes by its time.',
       );
     }
   }

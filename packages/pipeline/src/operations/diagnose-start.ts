@@ -1,11 +1,13 @@
 import {
   failWith,
   findingsOf,
+  remedyOf,
   pass,
   StrandlineError,
   warn,
   type DiagnosisRequest,
   type Finding,
+  type LogDoubt,
   type StartDiagnosis,
   type Verdict,
 } from '@strandline/core';
@@ -21,6 +23,8 @@ import {
 import {
   checkFirstStart,
   isNew,
+  listsOf,
+  LogDoubts,
   OnGap,
   Origin,
   planLost,
@@ -41,9 +45,10 @@ type DoctorRequest = Pick<DiagnosisRequest, 'signal' | 'log'>;
 export async function diagnoseSource(
   config: PipelineConfig,
   { signal, log, lag, offset: saved, start: known }: DiagnosisRequest,
+  doubts: LogDoubts = new LogDoubts(config),
 ): Promise<readonly Finding[]> {
   const { name: pipeline, source } = config;
-  const request = { pipeline, signal, log, lag, offset: saved && inLog(saved) };
+  const request = { pipeline, signal, log, lag, offset: saved && inLog(saved), onDoubt: doubts.note };
   if (config.partitioned !== undefined) return source.diagnose(request);
   const repairsGaps = config.onGap === 'repair';
   const onGap = new OnGap(config, signal, log);
@@ -74,8 +79,46 @@ export async function diagnoseSource(
         );
   const prunes = config.prune !== undefined;
   const readsTable = config.history !== undefined || prunes;
-  const findings = await source.diagnose({ ...request, ...resumption, repairsGaps, readsTable, prunes });
+  const found = await source.diagnose({ ...request, ...resumption, repairsGaps, readsTable, prunes });
+  const findings = await withDoubts(found, doubts, config);
   return config.environment !== undefined && saved === null ? findings.map(withSetupFirst) : findings;
+}
+
+/** Fails for each doubt that nobody has accepted, whether the next start would stop at it or only one after a failover. */
+async function withDoubts(
+  findings: readonly Finding[],
+  doubts: LogDoubts,
+  config: PipelineConfig,
+): Promise<readonly Finding[]> {
+  const doubtOf = (name: string, finding: Finding): LogDoubt => ({
+    name,
+    problem: finding.found,
+    remedy: finding.remedy ?? '',
+  });
+  for (const finding of findings)
+    if (finding.doubt !== undefined && doubts.areAcceptable) doubts.note(doubtOf(finding.doubt, finding));
+  const stops = (await doubts.load()).filter(
+    ({ name, occurrence }) =>
+      (occurrence === undefined || listsOf(config) === undefined) &&
+      !(doubts.areAcceptable && findings.some(({ doubt }) => doubt === name)),
+  );
+  const judged = findings.map(({ doubt: name, ...finding }): Finding => {
+    if (name === undefined || !doubts.areAcceptable) return finding;
+    const doubt = doubtOf(name, finding);
+    return doubts.isAccepted(doubt)
+      ? { ...finding, result: 'warn', found: `${finding.found} (accepted)` }
+      : { ...finding, result: 'fail', ...remedyOf(doubts.errorOf(doubt)) };
+  });
+  const others = findingsOf(
+    stops.map((doubt) => ({
+      /** Appears if a start would stop because the log may lack events, and nobody has accepted that doubt. */
+      check: 'pipeline-log-doubt',
+      why: 'The pipeline does not read a log that may lack events, unless an operator has accepted that.',
+      judge: () => failWith(doubts.errorOf(doubt)),
+    })),
+    null,
+  );
+  return [...judged, ...others];
 }
 
 /** The checks that a start makes of the offset store and the SQL store. */

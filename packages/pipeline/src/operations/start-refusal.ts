@@ -15,7 +15,7 @@ import {
   SILENT_LOG,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { adviseSetup, checkFirstStart, OnGap } from '@strandline/recovery';
+import { adviseSetup, checkFirstStart, LogDoubts, OnGap } from '@strandline/recovery';
 
 /*
  * `verify` and `status` meet a fault in their own way: a reader finds that a slot is missing with `PG_HISTORY_GONE`, where a start
@@ -98,7 +98,11 @@ async function checkStart(
     return Promise.resolve(failWith(error));
   };
   const start = { load, hasRun: claim.hasRun, judge, isOnly: true };
-  await source.diagnose({ pipeline, signal, log, offset: null, lag: null, start });
+  const doubts = new LogDoubts(config);
+  await source.diagnose({ pipeline, signal, log, offset: null, lag: null, start, onDoubt: doubts.note });
+  // A start first tries to settle an occurrence by the table.
+  const open = (await doubts.load()).find(({ occurrence }) => occurrence === undefined);
+  if (open !== undefined) refusals.unshift(doubts.errorOf(open));
   return refusals.at(-1) ?? (claim.progress.offset === null ? checkCreation(config, { signal, log }) : null);
 }
 

@@ -61,11 +61,8 @@ function forChanged({ changed }: VerifyReport, repair: Remedy): Remedy {
   return joined([repair, other], '\n');
 }
 
-/** The problem of hidden tables has its own remedy, and cannot be accepted. */
 function forDoubts(doubts: readonly Doubt[]): Remedy | null {
-  return doubts.every(({ code }) => code === 'hidden-tables')
-    ? null
-    : advise`Check your own records, then run ${ACCEPT}.`;
+  return doubts.length === 0 ? null : advise`Check your own records, then run ${ACCEPT}.`;
 }
 
 function pasteableDoubts(doubts: readonly Doubt[], pipeline: string): readonly Doubt[] {

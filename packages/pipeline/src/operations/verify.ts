@@ -6,6 +6,7 @@ import {
   movedOrCopied,
   strandline,
   StrandlineError,
+  type LogDoubt,
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
@@ -27,12 +28,12 @@ import {
   distinct,
   hasEventsBeforeGap,
   HistoryNotes,
+  LogDoubts,
   OnGap,
   openContext,
   planRepair,
   refuteLog,
   setRemedy,
-  standingDoubts,
   verdictOf,
   withRepairLock,
   type Doubt,
@@ -48,6 +49,13 @@ import {
 import { deliverRepair, deliverUpToGap, type Delivery } from './deliver-repair.js';
 import { activeReports, mustNotRun, type IsHarmless } from './offsets.js';
 import { findStartRefusal, isRefusedLogin } from './start-refusal.js';
+import {
+  asDoubt,
+  findStartDoubts,
+  remainingLogDoubts,
+  uncomparedReport,
+  withLogDoubts,
+} from './verify-doubts.js';
 import { withAdvice, withPasteable, withRepairAdvice } from './verify-advice.js';
 
 /** Milliseconds. */
@@ -74,14 +82,34 @@ export class VerifyOperations {
   }
 
   async verify(options: VerifyOptions): Promise<VerifyReport> {
-    const compared = await this.#compare(options);
-    const report = withDoubt(compared, (await this.#config.environment?.look())?.doubt ?? null);
     const signal = this.#signalOf(options.signal);
+    const doubts = new LogDoubts(this.#config);
+    const accept = options.accept === true;
+    if (accept) await findStartDoubts(this.#config, doubts, { signal, log: SILENT_LOG });
+    const compared = await this.#compare(options, doubts).catch(async (error: unknown) => {
+      if (!accept || doubts.found.length === 0 || !(error instanceof StrandlineError) || error.transient)
+        throw error;
+      await this.#accept(doubts, await doubts.load());
+      return uncomparedReport(problemOf(error), doubts.found);
+    });
+    if (compared.uncompared !== undefined) return compared;
+    const open = await remainingLogDoubts(doubts, compared, compared.missing > 0);
+    if (accept) await this.#accept(doubts, open);
+    const known = withLogDoubts(compared, open.map(asDoubt), accept);
+    const report = withDoubt(known, (await this.#config.environment?.look())?.doubt ?? null);
     return withAdvice(report, await refusalAt(report, this.#config, signal), this.#context.name);
   }
 
-  #compare({ onMissing, accept = false, signal, ...options }: VerifyOptions): Promise<VerifyReport> {
-    return this.#with('read', signal, async (context) => {
+  async #accept(doubts: LogDoubts, open: readonly LogDoubt[]): Promise<void> {
+    if (open.length > 0) await this.#context.identity.check();
+    for (const doubt of open) await doubts.accept(doubt);
+  }
+
+  #compare(
+    { onMissing, accept = false, signal, ...options }: VerifyOptions,
+    logDoubts: LogDoubts,
+  ): Promise<VerifyReport> {
+    return this.#with('read', signal, logDoubts, async (context) => {
       if (options.acceptChanged !== undefined) {
         // It precedes a repair, so it must work wherever that does.
         await this.#context.identity.checkEnvironment('repair');
@@ -98,7 +126,8 @@ export class VerifyOperations {
         if (!accept || report.doubts.length === 0 || report.gap !== null) return report;
         await this.#context.identity.check();
         if (report.unknown > 0) await comparison.acceptUnknown();
-        const doubts = [...(await remainingDoubts(context, true, gaps)), ...standingDoubts(report.doubts)];
+        await remainingDoubts(context, true, gaps);
+        const doubts = report.doubts.filter(({ code }) => code === 'hidden-tables');
         return { ...report, doubts, verdict: verdictOf(report.missing > 0, doubts) };
       } finally {
         await comparison.close();
@@ -150,7 +179,8 @@ export class VerifyOperations {
   }
 
   #repair(options: RepairOptions, isFenced: IsHarmless = () => false): Promise<RepairReport> {
-    return this.#with('repair', options.signal, async (context) => {
+    const logDoubts = new LogDoubts(this.#config);
+    return this.#with('repair', options.signal, logDoubts, async (context) => {
       // A repair accepts a source that has moved, even under other names, because the history identifies the offset's
       // pipeline.
       await this.#context.identity.checkReplacement(true);
@@ -163,10 +193,12 @@ export class VerifyOperations {
         [rows, settled, state] = [rows + second.rows, settled + second.settled, second.state];
       }
       const accept = options.accept === true && state === 'completed';
+      const open = await remainingLogDoubts(logDoubts, found, false);
+      if (accept) await this.#accept(logDoubts, open);
       const doubts = [
+        ...(accept ? [] : open.map(asDoubt)),
         ...(await remainingDoubts(context, accept)),
         ...(found.unknown > 0 && !accept ? [CHANGED_IDS] : []),
-        ...standingDoubts(found.doubts),
       ];
       const verdict = verdictOf(state !== 'completed' || found.undeliverable > 0, doubts);
       return { verdict, doubts, found, rows, settled, state };
@@ -213,7 +245,7 @@ export class VerifyOperations {
     };
     // Planning writes to the SQL store, which is production's if this is a copy. A comparison that only reads therefore comes first.
     if (move.length > 0 && isStoreShared === true)
-      await confirm(await this.#compare({ signal: context.signal }));
+      await confirm(await this.#compare({ signal: context.signal }, new LogDoubts(this.#config)));
     const planWith = (onMissing: RepairOptions['onMissing']): Promise<PlannedRepair> =>
       withRepairLock(context, async (locked) => {
         const error = await refuteLog(locked, 'repair');
@@ -253,12 +285,13 @@ export class VerifyOperations {
   async #with<T>(
     intent: 'read' | 'repair',
     given: AbortSignal | undefined,
+    doubts: LogDoubts,
     work: (context: VerifyContext) => Promise<T>,
   ): Promise<T> {
     const { log, identity } = this.#context;
     const signal = this.#signalOf(given);
     const ended = new AbortController();
-    const config = inOperation(this.#config, () => ended.signal);
+    const config = inOperation(this.#config, () => ended.signal, doubts.note);
     const result = identity
       .checkEnvironment(intent, ended.signal)
       .then(async () => {

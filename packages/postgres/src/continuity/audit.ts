@@ -40,7 +40,12 @@ type AuditResult = (
   | { readonly outcome: 'complete' }
   /** The first transaction with missing rows. */
   | { readonly outcome: 'gap'; readonly xid: string; readonly rows: number; readonly names: string }
-  | { readonly outcome: 'unknown'; readonly reason: string; readonly lacksPublication?: boolean }
+  | {
+      readonly outcome: 'unknown';
+      readonly reason: string;
+      readonly lacksPublication?: boolean;
+      readonly lacksSlots?: boolean;
+    }
 ) & {
   /** The end of the last transaction with events that precedes any missing row. Null if none is known. */
   readonly completeTo: Lsn | null;
@@ -95,7 +100,9 @@ async function auditRange(
     if (audit.signal.aborted || !isPermanent) throw error;
     const reason = (error as Error).message;
     const lacksPublication = codeOf(error) === '42704' && reason.includes(publication);
-    return { outcome: 'unknown', reason, lacksPublication, completeTo };
+    const lacksSlots =
+      codeOf(error) === '53400' && (error as pg.DatabaseError).routine === 'ReplicationSlotCreate';
+    return { outcome: 'unknown', reason, lacksPublication, lacksSlots, completeTo };
   }
 }
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { advise, strandline, warning, type Position, type SourceIdentity } from '@strandline/core';
+import { advise, strandline, type Position, type SourceIdentity } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
 import { findRecreated } from '../catalog/dropped-outbox.js';
@@ -165,6 +165,14 @@ async function checkCoverage(
   const { log, publication, config } = request;
   // Logical messages do not depend on the publication.
   if (table === null) return false;
+  const doubt = (change: string, occurrence: string, reason: string): void => {
+    request.onDoubt?.({
+      name: `unaudited log: ${reason}`,
+      occurrence: `${change} ${occurrence}`,
+      problem: `${change}, and the log could not be checked for rows that it lacks (${reason}).`,
+      remedy: advise`${AUDIT_NEEDS} With a history, ${strandline('verify', '--repair')} delivers the missing rows.`,
+    });
+  };
   if (wasReplaced(from, session) && parsePosition(position).kind === 'snapshot')
     onGap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
   const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
@@ -201,7 +209,10 @@ async function checkCoverage(
         result.completeTo,
       );
     }
-    if (result.outcome === 'unknown' && changed) {
+    if (result.outcome === 'unknown' && !changed)
+      doubt(`${change} within the slot`, now.publicationVersion, result.reason);
+    else if (result.outcome === 'unknown') {
+      if (result.lacksSlots && access.role === 'owner') throw waitsForSlots(change);
       onGap(
         'PG_PUBLICATION_CHANGED',
         `${change}, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`,
@@ -221,22 +232,9 @@ async function checkCoverage(
         `The table ${table.name} or a partition of it was unlogged until transaction ${result.xid}: up to ${String(result.rows)} rows are not in the stream.`,
       );
     }
-    // TRUNCATE and VACUUM FULL are far more likely, and must not stop the pipeline.
-    if (result.outcome === 'unknown') {
-      const fields = {
-        table: table.name,
-        position,
-        reason: result.reason,
-        ...warning(
-          'PG_TABLE_UNLOGGED',
-          advise`If it was unlogged meanwhile, run ${strandline('verify')}, which lists any missed rows.`,
-        ),
-      };
-      log.warn(
-        fields,
-        'the outbox was rewritten, and the log could not be checked for rows that were unlogged',
-      );
-    }
+    // TRUNCATE and VACUUM FULL leave the same trace as SET LOGGED.
+    if (result.outcome === 'unknown')
+      doubt(`The table ${table.name} was rewritten`, now.storage, result.reason);
   }
   return changed;
 }
@@ -266,12 +264,23 @@ async function checkOutboxes(
   await waitForWriters(sql, audit, request.log);
   const result = await auditLog(request, { ...audit, seek: 'unpublished' });
   if (result.outcome === 'complete') return true;
+  if (result.outcome === 'unknown' && result.lacksSlots && access.role === 'owner')
+    throw waitsForSlots(`The publication ${request.publication} has changed`);
   const problem =
     result.outcome === 'gap'
       ? `Rows were inserted into ${result.names} while the publication ${request.publication} did not cover them, beginning with ${String(result.rows)} in transaction ${result.xid}.`
       : `The publication ${request.publication} has changed, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`;
   onGap('PG_PUBLICATION_CHANGED', problem, result.completeTo);
   return true;
+}
+
+function waitsForSlots(change: string): Error {
+  return new PostgresSourceError(
+    'PG_SLOT_LIMIT',
+    `${change}. Delivery waits for two free replication slots, to check the log for missed rows.`,
+    'Drop an unused slot, or raise max_replication_slots (needs a restart). To list them: select slot_name, active from pg_replication_slots;',
+    { transient: true, blocked: true },
+  );
 }
 
 function wasReplaced({ identity: before }: ContinuityPoint, { identity: now }: CheckedSession): boolean {

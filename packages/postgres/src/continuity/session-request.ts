@@ -1,4 +1,4 @@
-import type { Logger } from '@strandline/core';
+import type { Logger, OnDoubt } from '@strandline/core';
 import type { PostgresConfig } from '../config/config.js';
 import type { Connector } from '../connection/connection.js';
 
@@ -8,6 +8,7 @@ export interface SessionRequest {
   readonly slot: string;
   readonly publication: string;
   readonly log: Logger;
+  readonly onDoubt?: OnDoubt | undefined;
   /** Runs the checks of a start, and changes nothing. */
   readonly dryRun?: boolean;
 }

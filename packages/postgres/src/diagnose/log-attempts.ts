@@ -3,6 +3,7 @@ import {
   failWith,
   pass,
   StrandlineError,
+  UNCHECKED_SERVERS,
   warn,
   type DiagnosisRequest,
   type Finding,
@@ -106,7 +107,7 @@ async function replayVerdict(
   return spare > 0
     ? pass(`${server.role} may copy a slot, and a slot is free for the copy`)
     : warn(
-        `no replication slot is free beside the pipeline's (max_replication_slots ${String(server.maxSlots)})`,
+        `no replication slot is free beside the pipeline's (max_replication_slots ${String(server.maxSlots)}), and after a failover delivery waits for one`,
         changeSetting(service, 'max_replication_slots', String(raisedLimit(server.maxSlots)), true),
       );
 }
@@ -124,8 +125,9 @@ async function verifyVerdict(sql: pg.Client, { role, version }: PostgresFacts['s
 }
 
 function deniedFunction(error: unknown, signature: string, role: string): Verdict {
-  return fail(
-    (error as Error).message,
+  const verdict = fail(
+    `${(error as Error).message}: verify and replays cannot read the log, and a new server's log cannot be checked`,
     `grant execute on function pg_catalog.${signature} to ${role}; -- as a superuser`,
   );
+  return { ...verdict, doubt: UNCHECKED_SERVERS };
 }

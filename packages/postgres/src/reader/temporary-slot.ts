@@ -95,7 +95,7 @@ function slotLimit(object: string, cause: unknown): Error {
   return new PostgresSourceError(
     'PG_SLOT_LIMIT',
     `Cannot create ${object}: all slots allowed by max_replication_slots are in use.`,
-    'A replay or tail needs one extra slot while it reads. Raise max_replication_slots (needs a restart), ' +
+    'A replay, tail or check of the log needs one extra slot while it reads. Raise max_replication_slots (needs a restart), ' +
       'or drop an unused slot. To list them: select slot_name, active from pg_replication_slots;',
     // The slots of other readers are freed when they finish.
     { cause, transient: true },

@@ -55,6 +55,7 @@ export interface Doubt {
     | 'unrecorded'
     | 'lost-commits'
     | 'hidden-tables'
+    | 'unchecked-log'
     | 'other-environment'
     | 'missing-ids';
   readonly problem: string;
@@ -105,6 +106,9 @@ export type GapNote = Omit<Frozen<z.infer<typeof gap>>, 'state'> & {
 /** The name of a doubt that concerns no gap. It is stored as a `GAP` without missing rows. */
 export type LoneDoubt = 'reused ids' | `lost commits of epoch ${string}`;
 export const isLoneDoubt = (name: string): boolean => /^(?:reused ids$|lost commits of epoch )/.test(name);
+
+/** By a hash of its name, the text of a doubt about the log. See `coverage/log-doubts.ts`. `verify --accept` and the owner, 0.8.0. */
+export const ACCEPTED = kind('accepted:', { note: TEXT });
 
 const expiredKeys = z.object({
   /** The name of the `EXPIRED_DIGESTS`, and their last page; 0 if there is none. */

@@ -57,6 +57,7 @@ export class RunningReplay implements Replay {
     const progress = this.#state === 'completed' ? 1 : this.#progress();
     const keys = units.keys ?? (request.filter.key === undefined ? null : [request.filter.key]);
     const { keyCounts } = units;
+    const doubts = this.#replay.doubts.open.map(({ problem }) => problem);
     const warnings = [...(this.#preview.warnings ?? []), ...tally.warnings.values()];
     return {
       name: request.name,
@@ -69,6 +70,7 @@ export class RunningReplay implements Replay {
       ...this.#preview,
       ...(warnings.length > 0 && { warnings }),
       ...(keyCounts && { keyCounts, complete: this.#preview.complete && keyCounts.incomplete === 0 }),
+      ...(doubts.length > 0 && { complete: false, omissions: [...this.#preview.omissions, ...doubts] }),
       // Keys that were left stay incomplete, because the live pipeline delivers their remaining events only to its own
       // handler.
       ...(!request.isLive && units.leftKeys.length > 0 && { complete: false }),
@@ -136,7 +138,9 @@ export class RunningReplay implements Replay {
   async #run(): Promise<ReplaySummary> {
     const { log } = this.#replay;
     try {
-      this.#end(await this.#loop.run());
+      const state = await this.#loop.run();
+      await this.#replay.doubts.load();
+      this.#end(state);
       log.info({ state: this.#state, position: this.#loop.position }, 'the replay has ended');
     } catch (error) {
       this.#end('failed');

@@ -10,6 +10,7 @@ import type { ReplayPlan } from './request/plan.js';
 import type { PlanTerms } from './request/plan-terms.js';
 import type { ReplayRange } from './request/range.js';
 import type { IncompleteKey, KeyCounts, ReplayPreview, ReplayWork } from './report/replay.js';
+import type { LogDoubts } from '../coverage/log-doubts.js';
 import type { Tally } from './report/tally.js';
 
 /** The part of a replay that runs in one session, under one hold: its whole range, or a group of its keys. */
@@ -62,6 +63,8 @@ export interface UnitsRequest extends OpenReplayRequest {
   readonly live: ReplayHost;
   readonly openWork: OpenWork;
   readonly tally: Tally;
+  /** Those that the replay's readers have met. */
+  readonly doubts: LogDoubts;
   readonly terms: PlanTerms;
   readonly handledKeys: HandledKeys | null;
   readonly inbox: InboxReplay | null;

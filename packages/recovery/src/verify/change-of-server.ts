@@ -6,7 +6,7 @@ import {
   recordedTimeOf,
   REPAIR_STEPS,
   strandline,
-  StrandlineError,
+  type StrandlineError,
   warning,
   type LogReader,
   type LogRecovery,
@@ -17,7 +17,6 @@ import {
 } from '@strandline/core';
 import {
   AlreadySettled,
-  errorFields,
   differs,
   fingerprintOf,
   isIdentical,
@@ -89,29 +88,19 @@ const RUN_VERIFY = warning(
 );
 
 /**
- * Returns the error that refutes a new server's log. Null if the server needs no check, if the log has passed it, or if
- * the check is impossible. The source may still find that the log begins too late.
+ * Returns the error that refutes a new server's log. Null if the server needs no check, or if the log has passed it. Throws if the check
+ * is impossible.
  */
 export async function refuteLog(
   context: VerifyContext,
   before: 'start' | 'repair',
 ): Promise<PipelineError | null> {
   if (!(await isUnproven(context.recovery, await loadProgress(context.config)))) return null;
-  let problem: string | null;
-  try {
-    problem = await checkLog(context, before);
-  } catch (error) {
-    // Transient errors are thrown, so that the check is retried. A lack of replication slots is not, because the server
-    // may never have one to spare.
-    if (!(error instanceof StrandlineError) || (error.transient && error.code !== 'PG_SLOT_LIMIT'))
-      throw error;
-    if (context.recovery.gapOf(error) === null)
-      context.log.warn(
-        { err: errorFields(error), ...RUN_VERIFY },
-        'the server has changed, and its log cannot be checked; run verify',
-      );
-    return null;
-  }
+  const problem = await checkLog(context, before).catch((error: unknown) => {
+    // A repair finds the gap again, and takes the rows from the table.
+    if (before === 'repair' && context.recovery.gapOf(error) !== null) return null;
+    throw error;
+  });
   return problem === null
     ? null
     : new PipelineError(
@@ -173,7 +162,11 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       if (newest !== undefined) return `it omits row ${newest.id}`;
       unexplained += rows.length;
     }
-    if (report.gap !== null) return null;
+    // A gap further on in the log does not explain the rows before it, which a start would pass.
+    if (report.gap !== null)
+      return before === 'start' && !first.followsGap && unexplained > 0
+        ? 'it may omit rows before a gap'
+        : null;
     if (serverDoubt !== null) {
       log.warn(
         warning('PIPELINE_LOG_INCOMPLETE', RENUMBER),

@@ -72,11 +72,6 @@ export function acceptingChanged(rows: number): Remedy {
   );
 }
 
-/** The doubts that describe the present. An operator cannot accept them, only remove their cause. */
-export function standingDoubts(doubts: readonly Doubt[]): readonly Doubt[] {
-  return doubts.filter(({ code }) => code === 'hidden-tables');
-}
-
 /** Why the rows of the table may not be all the events of a gap. */
 export function gapDoubts({
   gaps,

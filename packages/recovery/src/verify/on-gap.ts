@@ -1,6 +1,10 @@
 import {
+  advise,
   identityKey,
+  strandline,
   StrandlineError,
+  UNCHECKED_SERVERS,
+  type LogDoubt,
   type GapKind,
   type Logger,
   type LogRecovery,
@@ -11,10 +15,12 @@ import {
   errorFields,
   inLog,
   loadProgress,
+  PipelineError,
   problemOf,
   type PipelineConfig,
   type SavedProgress,
 } from '@strandline/delivery';
+import { LogDoubts } from '../coverage/log-doubts.js';
 import { listsOf } from '../history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
 import { addToProblem } from '../support/add-to-problem.js';
@@ -73,22 +79,48 @@ export class OnGap {
    * Checks a new server's log. Throws `PIPELINE_LOG_INCOMPLETE`, which counts as a gap, if the table shows that the log
    * does not continue the offset. The check takes the repair lock, so that a standby does not hold the slot while
    * another process replaces it.
+   *
+   * A log that cannot be checked is not read. The error is transient if its cause can pass, and otherwise a `DoubtError`.
    */
   async check(): Promise<void> {
-    await this.#withContext((context) =>
-      withRepairLock(context, async () => {
-        const subject = await this.#subjectOf(await loadProgress(this.#config));
-        const error = await refuteLog(context, 'start');
-        if (error !== null) throw error;
-        this.#checked = subject;
-      }),
-    );
+    const subject = await this.#subjectOf(await loadProgress(this.#config));
+    const refutation = await this.#withContext((context) =>
+      withRepairLock(context, () => refuteLog(context, 'start')),
+    ).catch((cause: unknown) => this.#unlessAccepted(cause));
+    if (refutation !== null) throw refutation;
+    this.#checked = subject;
   }
 
-  /** Checks a new server's log before a replay reads it, because no owner may have done so yet. */
-  async beforeReplay(): Promise<void> {
+  /** For a command, which can come before any owner has checked a new server. */
+  async checkIfNew(): Promise<void> {
     if (listsOf(this.#config) !== undefined && (await this.mustCheck(await loadProgress(this.#config))))
       await this.check();
+  }
+
+  /** Whether the table shows that the pipeline lacks no row. False if it cannot be compared. */
+  async lacksNoRow(): Promise<boolean> {
+    return this.#withContext(async (context) => {
+      const comparison = new Comparison(context);
+      try {
+        const { report } = await comparison.run(undefined);
+        return report.gap === null && report.missing === 0 && report.unknown === 0;
+      } finally {
+        await comparison.close();
+      }
+    }).catch((cause: unknown) => {
+      if (!(cause instanceof StrandlineError)) throw cause;
+      if (cause.transient) throw waitsToCheck(cause as StrandlineError);
+      return false;
+    });
+  }
+
+  async #unlessAccepted(thrown: unknown): Promise<null> {
+    if (!(thrown instanceof StrandlineError)) throw thrown;
+    const cause = thrown as StrandlineError;
+    if (cause.transient) throw waitsToCheck(cause);
+    if ((await this.#kindOf(cause)) !== null) throw cause;
+    await new LogDoubts(this.#config).refuse(uncheckedServer(cause, await this.#server()));
+    return null;
   }
 
   /**
@@ -143,7 +175,9 @@ export class OnGap {
     );
     if (gap !== null && !(await this.mayRepair(gap))) return;
     await this.#withContext(async (context) => {
-      const refutation = await refuteLog(context, gap === null ? 'start' : 'repair');
+      const refutation = await (gap === null
+        ? refuteLog(context, 'start').catch((cause: unknown) => this.#unlessAccepted(cause))
+        : refuteLog(context, 'repair'));
       const error = gap ?? refutation;
       if (error === null) return;
       if (!(await this.mayRepair(error))) throw error;
@@ -192,9 +226,13 @@ export class OnGap {
   }
 
   async #subjectOf({ offset }: SavedProgress): Promise<string> {
+    return JSON.stringify([offset?.watermark, await this.#server()]);
+  }
+
+  async #server(): Promise<string> {
     const { source, name: pipeline } = this.#config;
     const { identity } = await source.inspect({ pipeline, signal: this.#signal, log: this.#log });
-    return JSON.stringify([offset?.watermark, identityKey(identity, 'timeline', 'server', 'origin')]);
+    return identityKey(identity, 'timeline', 'server', 'origin');
   }
 
   async #withContext<T>(work: (context: VerifyContext) => Promise<T>): Promise<T> {
@@ -284,6 +322,30 @@ export class OnGap {
     const { source, name: pipeline } = this.#config;
     return source.recovery?.({ pipeline, signal: this.#signal, log: this.#log });
   }
+}
+
+/** Even a start retries this error, because the source has accepted the config by then. */
+function waitsToCheck(cause: StrandlineError): StrandlineError {
+  return new PipelineError(
+    'PIPELINE_LOG_UNCHECKED',
+    `Delivery waits until the log has been compared with the table. ${problemOf(cause)}`,
+    cause,
+    { cause, causeCode: cause.code, transient: true, blocked: true },
+  );
+}
+
+/** A privilege is lacking on every server, so that acceptance lasts. Any other covers only this server. */
+function uncheckedServer(cause: StrandlineError, server: string): LogDoubt {
+  const isLasting = cause.code.endsWith('_PRIVILEGE');
+  return {
+    name: isLasting ? UNCHECKED_SERVERS : `unchecked server ${server}`,
+    problem: `The server has changed, and its log may omit events, but cannot be checked. ${problemOf(cause)}`,
+    // The remedies of that code need a running pipeline.
+    remedy:
+      cause.code === 'VERIFY_UNAVAILABLE'
+        ? advise`Once the pipeline runs again, ${strandline('verify')} lists any missed rows.`
+        : cause,
+  };
 }
 
 function notRepaired(error: StrandlineError, reason: string): StrandlineError {

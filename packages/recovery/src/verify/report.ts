@@ -61,6 +61,10 @@ export interface VerifyReport {
   readonly remedy?: string;
   /** Present if the remedy names commands. */
   readonly commands?: readonly RemedyCommand[];
+  /** With `accept`: the doubts about the log that the pipeline will pass from now on. Absent if there are none. */
+  readonly accepted?: readonly Doubt[];
+  /** With `accept`: why only such doubts were accepted, and no row was compared, as before the first start. The counts are 0 then. */
+  readonly uncompared?: string;
   /** Only with `acceptReformatted`. */
   readonly reformatted?: Reformatted;
 }

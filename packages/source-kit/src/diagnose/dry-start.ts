@@ -76,7 +76,7 @@ export async function dryStart(
 }
 
 async function attempts(
-  { pipeline, signal, log }: DiagnosisRequest,
+  { pipeline, signal, log, onDoubt }: DiagnosisRequest,
   { load, hasRun, judge }: StartDiagnosis,
   open: (request: StartRequest) => Promise<unknown>,
 ): Promise<StartOutcome> {
@@ -85,6 +85,7 @@ async function attempts(
     pipeline,
     signal,
     log,
+    onDoubt,
     hasRun,
     dryRun: true,
     load: async () => {

@@ -17,7 +17,8 @@ have no known order, and if it may deliver a row twice or after newer events of 
 saved. It stops the processes there, and keeps them from starting again. It asks for confirmation. Never run it on a copy.
 
 After a gap in the log of an outbox that deletes its rows, nobody can tell which events were lost. verify says so until
-you run it with --accept.
+you run it with --accept. That also accepts a doubt about the log with which a start or setup has stopped, such as a privilege
+that the host withholds. It works before the first start too, and then compares no row.
 
 After a gap, a row that differs from the event with its id is listed as missing and changed. A repair delivers it as a new
 event. If it is the recorded event, and was only updated, run --accept-changed first, with the number of such rows.
@@ -26,7 +27,7 @@ After a change such as json to jsonb, rows differ from their recorded checksums.
 payload was updated, so that rebuilds and repairs take the rows as they are. It refuses any row whose id may have been reused.
 
 Exit codes:
-  0    nothing is missing, or the repair is complete
+  0    nothing is missing, the repair is complete, or the doubts are accepted
   1    failed, cannot verify, or not confirmed
   2    invalid arguments or config
   3    the repair is not finished; run the same command to resume

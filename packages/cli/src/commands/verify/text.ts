@@ -13,7 +13,9 @@ export function rowText({ id, key, type, undeliverable, changed }: MissingRow): 
 }
 
 export function reportText(pipeline: string, report: VerifyReport): string {
-  const { missing, undeliverable, reformatted } = report;
+  const { missing, undeliverable, reformatted, uncompared } = report;
+  const accepted = (report.accepted ?? []).map(({ problem }) => `Accepted: ${printable(problem)}\n`).join('');
+  if (uncompared !== undefined) return `${accepted}No row was compared. ${printable(uncompared)}\n`;
   const counts: readonly (readonly [number, string])[] = [
     [report.delivered, 'delivered'],
     [report.deadLetters, 'stored as dead letters'],
@@ -46,7 +48,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
   return (
     `${pipeline}: ${amount(report.rows, 'row')} in ${printable(report.table)}\n` +
     table(shown.map(([count, meaning]) => ['', String(count), meaning])) +
-    `${notes.map(printable).join('\n')}\n`
+    `${notes.map(printable).join('\n')}\n${accepted}`
   );
 }
 

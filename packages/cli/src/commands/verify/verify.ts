@@ -43,6 +43,8 @@ export async function verify(
       signal,
     });
     await output.end(report, null);
+    // The command has done all that was asked, and its output claims nothing about the rows.
+    if (report.uncompared !== undefined) return exitCodes.stopped;
     const isRefused = report.verdict === 'complete' && (report.reformatted?.refused ?? 0) > 0;
     return isRefused ? exitCodes.unknown : EXIT_CODES[report.verdict];
   } catch (error) {

@@ -4,7 +4,7 @@ import type { LogReaderRequest } from './log-reader.js';
 import type { Offset } from '../offsets/offset.js';
 
 /** The input of a source's `strandline doctor` checks. */
-export interface DiagnosisRequest extends Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log'> {
+export interface DiagnosisRequest extends Pick<LogReaderRequest, 'pipeline' | 'signal' | 'log' | 'onDoubt'> {
   /** Where a start would resume; null if there is none or it cannot be read. */
   readonly offset: Offset | null;
   /**

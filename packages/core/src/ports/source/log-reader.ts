@@ -1,5 +1,6 @@
 import type { Logger } from '../logger.js';
 import type { Position } from '../../position.js';
+import type { OnDoubt } from './log-doubt.js';
 import type { SourceBatch } from './source-batch.js';
 import type { SourceIdentity } from '../offsets/source-identity.js';
 import type { ReadOptions } from '../../events/undeliverable.js';
@@ -21,6 +22,8 @@ export interface LogReaderRequest {
   readonly from: LogStart;
   /** `from` is the pipeline's saved offset. Its identity then says how the log was configured there, as it does for an owner. */
   readonly isOffset?: boolean;
+  /** Absent if the caller draws no conclusion from the absence of an event. */
+  readonly onDoubt?: OnDoubt | undefined;
   /** Cancels the opening. If it aborts later, the reader closes. */
   readonly signal: AbortSignal;
   readonly log: Logger;

@@ -2,6 +2,7 @@ import type { DiagnosisRequest } from './diagnosis.js';
 import type { Finding } from '../../findings/finding.js';
 import type { KeyMapping } from './key-mapping.js';
 import type { IdentityMismatch, IdentityRequest } from './identity-check.js';
+import type { OnDoubt } from './log-doubt.js';
 import type { Logger } from '../logger.js';
 import type { LogReader, LogReaderRequest, LogState } from './log-reader.js';
 import type { LogRecovery } from './log-recovery.js';
@@ -35,6 +36,8 @@ export interface OpenRequest {
   readonly checkOrder?: ((tables: readonly SnapshotTable[]) => Promise<void>) | undefined;
   /** Called with a description of the owner when another process owns the log. */
   standby(owner: string): void;
+  /** Throws unless the doubt has been accepted. */
+  readonly onDoubt?: OnDoubt | undefined;
   readonly signal: AbortSignal;
   readonly log: Logger;
 }

@@ -17,6 +17,7 @@ import type { TopicLog } from './topic-log.js';
 
 interface PartitionReaderOptions {
   readonly identity: SourceIdentity;
+  readonly mayLackEarlier: boolean;
   readonly feed: Feed;
   readonly fetcher: Fetcher;
   readonly signal: AbortSignal;
@@ -27,12 +28,14 @@ interface PartitionReaderOptions {
 export class PartitionReader implements LogReader {
   readonly identity: SourceIdentity;
   readonly start: Position;
+  readonly mayLackEarlier: boolean;
   readonly #partition: number;
   readonly #options: PartitionReaderOptions;
 
   constructor(options: PartitionReaderOptions) {
     const { identity, feed, fetcher, signal } = options;
     this.identity = identity;
+    this.mayLackEarlier = options.mayLackEarlier;
     this.start = positionOf(feed.partition, feed.next - 1);
     this.#partition = feed.partition;
     this.#options = options;

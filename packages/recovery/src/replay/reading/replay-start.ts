@@ -1,4 +1,4 @@
-import { warning, type LogReader, type LogRelation, type OffsetSeed, type Position } from '@strandline/core';
+import type { LogReader, LogRelation, OffsetSeed, Position } from '@strandline/core';
 import { earlierPosition, isLogPosition, isSameLog, precedesLog, relationTo } from '@strandline/delivery';
 import type { Step } from '../../history/sequence.js';
 import type { Timeline } from '../../history/timeline.js';
@@ -20,7 +20,6 @@ const OLD_TIMES =
   'The events just before the start were recorded by version 0.6.0 or earlier, and the binlog no longer has them. That version recorded the ' +
   'start of a statement that commits by itself. If such an insert was running at the given time, its events are left out. To include them, ' +
   'choose a time before it began.';
-const START_EARLIER = warning('REPLAY_INCOMPLETE', 'Start at an earlier time, or at a bookmark.');
 
 /** The start of the history or of the log, whichever is older. */
 export async function earliestOf(timeline: Timeline): Promise<FirstPosition> {
@@ -103,14 +102,10 @@ export async function positionAt(timeline: Timeline, time: string): Promise<Firs
   const isEarlier = earlierThan(time);
   const { after, beforeEntry, mayBeLate } = await timeline.find(time, isEarlier);
   const at = (position: Position): FirstPosition => ({ position, isOrigin: true });
-  // A start that is found in the history needs the source's warning about times. A reader of the log would give it
-  // itself.
-  const inHistory = (position: Position): FirstPosition => {
-    if (state.timeWarning !== undefined) request.opening.log.warn(START_EARLIER, state.timeWarning);
-    if (!mayBeLate) return at(position);
-    request.opening.log.warn(START_EARLIER, OLD_TIMES);
-    return { ...at(position), doubt: OLD_TIMES };
-  };
+  const inHistory = (position: Position): FirstPosition => ({
+    ...at(position),
+    ...(mayBeLate && { doubt: OLD_TIMES }),
+  });
   const isFound = after !== null && after === beforeEntry;
   if (isFound && !mayBeLate) return inHistory(after);
   const [first] = steps;
