@@ -399,11 +399,8 @@ export class MysqlSource implements Source {
       log,
       warnOnce: (message, fields = {}) => {
         if (warned.has(message)) return;
-        const { remedy } = fields;
-        log.warn(
-          { table: label, ...fields, ...(remedy !== undefined && { remedy: named(remedy) }) },
-          message,
-        );
+        const completed = fields.remedy !== undefined && { remedy: named(fields.remedy) };
+        log.warn({ table: label, ...fields, ...completed }, message);
         if (warned.size >= REMEMBERED_WARNINGS) warned.clear();
         warned.add(message);
       },

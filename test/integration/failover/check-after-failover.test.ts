@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import type { OutboxReader, Source } from '@strandline/core';
 import type { PostgresServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
 import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Cluster } from '../shared/postgres-cluster.js';
@@ -108,13 +107,11 @@ test('without a free replication slot, delivery waits for the check, and the sta
   await site.promote();
   await site.sql("select pg_create_physical_replication_slot('other' || n) from generate_series(1, 2) n");
 
-  const started = site.start();
-  await waitUntil('it waits', () => site.pipeline.status().notOpened === 'PIPELINE_LOG_UNCHECKED');
-  expect(JSON.stringify(site.pipeline.status())).toContain('max_replication_slots');
+  await site.start();
+  expect(site.pipeline.status()).toMatchObject({ state: 'standby', notOpened: 'PIPELINE_LOG_UNCHECKED' });
   expect(site.ids).toEqual([1]);
 
   await site.sql("select pg_drop_replication_slot('other' || n) from generate_series(1, 2) n");
-  await started;
   await site.delivers(1, 2, 3);
 });
 

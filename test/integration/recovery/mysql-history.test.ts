@@ -1,4 +1,4 @@
-import { startReplica } from '@strandline/servers';
+import { startReplica, withConnection } from '@strandline/servers';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, describe, expect, test } from 'vitest';
 import {

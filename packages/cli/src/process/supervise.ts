@@ -78,12 +78,15 @@ function refuseUnsaved(pipeline: Pipeline): void {
 }
 
 function readyLine(pipelines: readonly Pipeline[]): string {
-  const standby = pipelines.filter((pipeline) => pipeline.status().state === 'standby');
-  const running = pipelines.filter((pipeline) => !standby.includes(pipeline));
+  const waiting = pipelines.filter((pipeline) => pipeline.status().notOpened !== null);
+  const open = pipelines.filter((pipeline) => !waiting.includes(pipeline));
+  const standby = open.filter((pipeline) => pipeline.status().state === 'standby');
+  const running = open.filter((pipeline) => !standby.includes(pipeline));
   const names = (some: readonly Pipeline[]): string => some.map(({ name }) => name).join(', ');
   const parts = [
     ...(running.length === 0 ? [] : [`running ${names(running)}`]),
     ...(standby.length === 0 ? [] : [`standing by for ${names(standby)} until the current owner stops`]),
+    ...(waiting.length === 0 ? [] : [`${names(waiting)} cannot deliver yet, and will keep trying`]),
   ];
   return `ready: ${parts.join('; ')}`;
 }

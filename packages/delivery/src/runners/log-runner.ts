@@ -152,6 +152,11 @@ export class LogRunner implements Runner {
       } catch (error) {
         ended.abort();
         if (lifecycle.signal.aborted) return null;
+        // The source has accepted the config by then. The wait can be long, so `start` resolves as for a standby.
+        if (isTransient(error) && error.code === 'PIPELINE_LOG_UNCHECKED' && !lifecycle.hasWorked) {
+          this.#notOpened = error;
+          lifecycle.working('standby');
+        }
         const hasWorked = lifecycle.hasWorked || parent?.hasWorked === true;
         if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
         const request = { pipeline: config.name, signal: lifecycle.signal, log };

@@ -21,6 +21,7 @@ const FIRST_PEEK = 65_536n;
 const PEEK_GROWTH = 16n;
 
 const NO_FREE_SLOT = '53400';
+const NO_PRIVILEGE = '42501';
 const LOCK_TIMEOUT = '55P03';
 const UNDEFINED_OBJECT = '42704';
 const UNDEFINED_FILE = '58P01';
@@ -117,7 +118,7 @@ function isConsistent(notice: Notice): boolean {
 }
 
 /**
- * Decodes a copy of the slot, which does not disturb an owner, or the slot itself if none is free. Returns false if an
+ * Decodes a copy of the slot, which does not disturb an owner, or the slot itself if none can be made. Returns false if an
  * owner holds it then. That owner has made this check, and has confirmed the slot up to the result.
  */
 async function peek(sql: pg.Client, slot: SlotFacts, publication: string, upTo: Lsn): Promise<boolean> {
@@ -132,7 +133,7 @@ async function peek(sql: pg.Client, slot: SlotFacts, publication: string, upTo: 
     await sql.query(`select pg_copy_logical_replication_slot(${original}, ${copy}, true); ${decode(copy)};
       select pg_drop_replication_slot(${copy})`);
   } catch (error) {
-    if (codeOf(error) !== NO_FREE_SLOT) throw error;
+    if (![NO_FREE_SLOT, NO_PRIVILEGE].includes(codeOf(error))) throw error;
     if (slot.reader !== null) return false;
     await sql.query(decode(original));
   }

@@ -324,13 +324,12 @@ export class OnGap {
   }
 }
 
-/** Even a start retries this error, because the source has accepted the config by then. */
 function waitsToCheck(cause: StrandlineError): StrandlineError {
   return new PipelineError(
     'PIPELINE_LOG_UNCHECKED',
     `Delivery waits until the log has been compared with the table. ${problemOf(cause)}`,
     cause,
-    { cause, causeCode: cause.code, transient: true, blocked: true },
+    { cause, causeCode: cause.code, transient: true },
   );
 }
 
