@@ -17,8 +17,8 @@ type Mapping = Pick<NonNullable<MysqlOptions['outbox']>, 'key'> & { readonly fol
 
 const byPrefix = (length: number): Mapping => ({ key: (row) => row['key']?.slice(0, length) ?? null });
 
-/** Two events of the key `Order-42` are parked under a first mapping. */
-async function parkedUnder(kind: DatabaseKind, first: Mapping) {
+/** Events of the key `Order-42` are parked under a first mapping. */
+async function parkedUnder(kind: DatabaseKind, first: Mapping, count = 2) {
   const outbox = await testOutbox(kind);
   const storage = new Map<string, Offset>();
   const log = new TestLog();
@@ -49,9 +49,8 @@ async function parkedUnder(kind: DatabaseKind, first: Mapping) {
   };
   const put = (payload: string) => outbox.insert([{ key: 'Order-42', payload }]);
   const pipeline = await start(first);
-  await put('1');
-  await put('2');
-  await waitUntil('both are parked', () => pipeline.status().settled === 2);
+  await outbox.insert(Array.from({ length: count }, (_, n) => ({ key: 'Order-42', payload: String(n + 1) })));
+  await waitUntil('all are parked', () => pipeline.status().settled === count);
   await pipeline.stop();
   isBroken = false;
   return {
@@ -100,6 +99,27 @@ describe.each(sourceKinds)('%s: a changed key mapping', (kind) => {
     await shop.put('4');
     await waitUntil('the next event is handled', () => shop.seen.length === 4);
     expect(shop.seen).toEqual(['1', '2', '3', '4']);
+  });
+
+  test('is refused while a key is held, and starts once it is released', async () => {
+    await using shop = await parkedUnder(kind, {});
+    const previous = await shop.start({});
+    await previous.deadLetters?.retry();
+    await waitUntil('the key is live', () => shop.seen.length === 2 && previous.status().parked === 0);
+    await previous.control.hold('Order-42');
+    await previous.stop();
+    expect((await shop.refusal(byPrefix(3))).message).toContain('held keys: 1');
+    const again = await shop.start({});
+    await again.control.release('Order-42');
+    await again.stop();
+    await shop.start(byPrefix(3));
+  });
+
+  test('is refused if a function gives only the last of many dead letters another key', async () => {
+    await using shop = await parkedUnder(kind, byPrefix(8), 250);
+    expect(
+      await shop.refusal({ key: (row) => (row['payload'] === '250' ? 'other' : 'Order-42') }),
+    ).toMatchObject(REFUSED);
   });
 
   test('is refused for dead letters without a recorded mapping', async () => {

@@ -11,6 +11,7 @@ import {
   type Logger,
 } from '@strandline/core';
 import { storedAs, type PipelineConfig } from '../config/config.js';
+import { heldBack } from '../state/replay-holds.js';
 import { PipelineError } from '../support/errors.js';
 import { UNKNOWN_KEY } from '../support/undeliverable.js';
 import { errorWarning } from '../support/warnings.js';
@@ -18,13 +19,9 @@ import { recomputeKeys, type RecomputeRequest } from './recompute-keys.js';
 import type { ClaimedTable } from './table.js';
 import { UndeliverableLetters } from './undeliverable-letters.js';
 
-/** Dead letters checked when only a key function's behaviour can have changed, and when no mapping is recorded. */
-const SAMPLE = 200;
-const FIRST_SAMPLE = 10_000;
-
 /**
  * Refuses to start while dead letters wait under keys that the present mapping would not give them: later events of the same
- * entity would have another key, and overtake them. Throws `PIPELINE_KEY_MAPPING`. For the same reason, dead letters without a
+ * entity would have another key, and overtake them. So would those of a held key. Throws `PIPELINE_KEY_MAPPING`. For the same reason, dead letters without a
  * key move to the keys that a changed mapping gives them. Returns whether any did.
  */
 export async function checkKeyMapping(
@@ -40,11 +37,29 @@ export async function checkKeyMapping(
   const recorded = await record?.load(fence.pipeline).catch(unlessMissing(context.log));
   await compare(mapping, recorded ?? null, { ...context, config, store, parkedKeys: claimed.keys.length });
   const isChanged = typeof recorded === 'string' && recorded !== mapping.description;
+  if (isChanged) await requireNoHolds(config, mapping, recorded);
   const hasMoved = (isChanged || mapping.isComputed) && (await moveToKeys(config, claimed, context));
   if (isChanged) await beforeChange();
   if (recorded !== undefined && recorded !== mapping.description)
     await record?.save(fence, mapping.description).catch(unlessMissing(context.log));
   return hasMoved;
+}
+
+/** A hold has no row from which its new key could be computed, so any change counts, except that tables are added. */
+async function requireNoHolds(config: PipelineConfig, mapping: KeyMapping, recorded: string): Promise<void> {
+  const tables = mapping.description.split(' and ');
+  if (
+    config.parking.acceptKeyMapping === idOf(mapping) ||
+    recorded.split(' and ').every((one) => tables.includes(one))
+  )
+    return;
+  const { size } = heldBack(await config.offsets.controls.load(config.name)).keys;
+  if (size === 0) return;
+  throw new PipelineError(
+    'PIPELINE_KEY_MAPPING',
+    `The key mapping has changed from ${recorded} to ${mapping.description} while keys are held (held keys: ${String(size)}), so their events could pass the holds.`,
+    advise`Release the keys that ${strandline('keys', 'list')} shows as held, and hold them again under their new names after the start. If the holds have the right names already, set parking: { acceptKeyMapping: '${idOf(mapping)}' }.`,
+  );
 }
 
 async function moveToKeys(
@@ -86,15 +101,12 @@ async function compare(mapping: KeyMapping, recorded: string | null, request: Ma
   if (isSame && !mapping.isComputed) return;
   const isChanged = !isSame && recorded !== null;
   let unverified = 0;
-  let left = isChanged ? Infinity : isSame ? SAMPLE : FIRST_SAMPLE;
   for await (const { letter, key } of recomputeKeys(request)) {
     // Without its row, a dead letter is judged by the record or, failing that, by its form.
     const isPlausible = isSame || (!isChanged && mapping.couldProduce(letter.event));
     if (key === null ? !isPlausible : key !== letter.event.key)
       throw refusal(request.parkedKeys, mapping, isChanged ? recorded : null, letter, key !== null);
     if (key === null) unverified += 1;
-    left -= 1;
-    if (left === 0) break;
   }
   if (recorded === null && unverified > 0) {
     request.log.warn(

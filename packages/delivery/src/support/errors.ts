@@ -43,7 +43,7 @@ export type PipelineErrorCode =
   | 'PIPELINE_NO_LETTERS'
   /** The dead-letter table is full or rejected the event. Retry or discard dead letters, or raise `parking.limits`. */
   | 'PIPELINE_LETTERS_FULL'
-  /** The key mapping changed while dead letters wait under the old keys. Resolve them with the old mapping first. */
+  /** The key mapping changed while dead letters wait or keys are held under the old keys. Resolve them with the old mapping first. */
   | 'PIPELINE_KEY_MAPPING'
   /** A key, name, note or query is invalid, or a limit on held keys or dead letters is reached. The message gives the limit. */
   | 'PIPELINE_CONTROL'
