@@ -9,13 +9,13 @@ afterAll(() => servers[Symbol.asyncDispose]());
 const ACCEPT = 'verify --accept-reformatted';
 const order = (n: number): object => ({ orderId: n, items: [{ sku: 'é', n: 2 }], total: 1.5 });
 
-/** Texts that can be found again from their values. */
+/** Texts of usual libraries. */
 const USUAL = [
   (n: number): string => JSON.stringify(order(n)),
   (n: number): string => `{"orderId": ${String(n)}, "name": "\\u00e9", "a": {"zz": 1, "y": null}}`,
   (n: number): string => JSON.stringify(order(n), null, 2),
 ];
-/** Too many keys to try their orders, a duplicate key, and a number in another form. */
+/** Many keys, a duplicate key, and a number in another form. */
 const UNUSUAL = [
   (n: number): string => JSON.stringify({ ...order(n), currency: 'EUR', at: '2026-01-01', by: 7, x: 0 }),
   (n: number): string => `{"n":0,"n":${String(n)}}`,
@@ -102,7 +102,7 @@ class Shop {
 const having = (text: string): string => expect.stringContaining(text) as string;
 
 describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type has changed", (kind) => {
-  test('keys are rebuilt once, by proof or by the printed step, and a repair repeats nothing', async () => {
+  test('keys are rebuilt once after the printed step, and a repair repeats nothing', async () => {
     await using shop = await Shop.create(kind);
     const { app } = shop;
     const owner = await app.start();
@@ -114,13 +114,13 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
     await shop.forgetLog(7);
     app.fail();
 
-    expect(await shop.rebuild('usual')).toMatchObject({ code: 0, ids: '0,1,2,3' });
     for (const line of ['rebuild --key unusual', 'rebuild']) {
       const refused = await shop.run(line, 'unusual');
       expect(refused).toMatchObject({ text: having(`run \`strandline ${ACCEPT}\``), ids: '' });
       expect([refused.code === 0, refused.text.includes('--allow-incomplete')]).toEqual([false, false]);
     }
-    expect(await shop.run(ACCEPT)).toMatchObject({ code: 0, text: having('Accepted 4 reformatted rows') });
+    expect(await shop.run(ACCEPT)).toMatchObject({ code: 0, text: having('Accepted 7 reformatted rows') });
+    expect(await shop.rebuild('usual')).toMatchObject({ code: 0, ids: '0,1,2,3' });
     expect(await shop.rebuild('unusual')).toMatchObject({ code: 0, ids: '0,4,5,6' });
 
     // The dead letters have the earlier text, and the rebuilds have delivered them.
@@ -161,13 +161,12 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
       expect([key, await shop.rebuild(key)]).toMatchObject([key, { code: 5, ids: '' }]);
   });
 
-  test('a lost log proves nothing: the repair stops until the earlier text is restored', async () => {
+  test('a lost log proves nothing: the repair stops until the rows are accepted as the recorded events', async () => {
     await using shop = await Shop.create(kind);
     const { app } = shop;
     await app.start();
     await shop.insert('a', [1, 2, 3], UNUSUAL);
     await shop.forgetLog(4);
-    await app.sql('create table backup as select * from outbox');
     await shop.retype();
     await shop.insert('a', [5], USUAL);
     await app.loseLog();
@@ -176,17 +175,12 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
     await expect(app.start()).rejects.toThrow('automatic repair was refused');
     expect(app.handled('a')).toEqual(['1', '2', '3']);
 
-    await shop.retype(kind === 'postgres' ? 'json' : 'text');
-    await app.sql(
-      'update outbox set payload = (select payload from backup where backup.id = outbox.id) where id in (select id from backup)',
-    );
+    expect(await shop.run('verify --accept-changed 5')).toMatchObject({ code: 4 });
     await app.start();
     await app.untilHandled(5);
-    await shop.retype();
     await shop.forgetLog(6);
     expect(app.handled('a')).toEqual(['1', '2', '3', '5']);
-    // The gap lies between these rows and the present.
-    expect(await shop.run(ACCEPT)).toMatchObject({ code: 5, text: having('Accepted 0') });
+    expect(await shop.run(ACCEPT)).toMatchObject({ text: having('Accepted 5') });
   });
 });
 

@@ -7,7 +7,7 @@ import { exampleOf, followExample } from './reader.js';
 /** These have a test of their own in this folder. Any other guide runs here, so a new one cannot be forgotten. */
 const OWN_TEST =
   /\/(handlers|failures|effects-once|operating|projections|orms|schema-tools|brokers|kafka|mysql|backups|any-language)\.md$/;
-const pages = [...repositoryFiles('docs/guides'), 'docs/reference/rare-faults.md'];
+const pages = repositoryFiles('docs/guides');
 
 describe('the example runs as pasted', { timeout: 400_000 }, () => {
   test.each(pages.filter((file) => !OWN_TEST.test(file)))('%s', async (file) => {

@@ -1,7 +1,7 @@
 import { sourceKinds, waitUntil } from '@strandline/test-kit';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
-import { range, VerifyProject } from '../shared/verify-project.js';
+import { range, SERIAL_IDS, VerifyProject } from '../shared/verify-project.js';
 
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
@@ -85,14 +85,70 @@ describe.each(sourceKinds)('on %s, with the config that init writes', (kind) => 
     await app.insert([2]);
     await app.loseLog();
 
-    expect(await app.verify()).toMatchObject({ ids: ['1'], risks: [expect.stringContaining('reused')] });
+    expect(await app.verify()).toMatchObject({ ids: ['1'], changed: 1, doubts: [{ code: 'reused-ids' }] });
     expect((await app.command('verify --repair')).stderr).toContain('CLI_CONFIRMATION');
-    expect((await app.command('verify --repair --yes')).code).toBe(0);
+    // Row 2 is new too, and equals the recorded one.
+    expect((await app.command('verify --repair --yes')).code).toBe(5);
     expect(app.handled('other')).toEqual(['1']);
     expect((await app.command('replay --from earliest --key k1 --dry-run')).stderr).toContain(
-      'id was reused',
+      'REPLAY_INCOMPLETE',
     );
   });
+
+  test('updated rows stop an automatic repair, until the printed command has accepted them', async () => {
+    await using app = await VerifyProject.create(kind, servers);
+    await app.init();
+    app.edit('  async handle(event', "  onGap: 'repair',\n$&");
+    await app.deliver([1, 2, 3]);
+    await app.sql("update outbox set payload = '' where id = 1");
+    await app.sql("update outbox set k = 'anonymous' where id = 2");
+    await app.sql('update outbox set processed_at = now()');
+    await app.insert([4]);
+    await app.loseLog();
+
+    await expect(app.start()).rejects.toThrow('automatic repair was refused');
+    const { code, stdout } = await app.command('verify');
+    expect([code, stdout]).toEqual([
+      4,
+      expect.stringContaining('run `strandline verify --accept-changed 2`'),
+    ]);
+    expect((await app.command('verify --accept-changed 1')).code).toBe(1);
+    await app.command('verify --accept');
+    expect(await app.verify()).toMatchObject({ ids: ['1', '2', '4'], changed: 2 });
+    await app.command('verify --accept-changed 2');
+    await app.start();
+    await app.untilHandled(4);
+    await app.stop();
+    expect(app.handled().toSorted()).toEqual(['1', '2', '3', '4']);
+    expect(await app.verify()).toMatchObject({ code: 0 });
+  });
+
+  test.each(kind === 'postgres' ? ['json', 'jsonb'] : ['json'])(
+    'unchanged rows of %s need no operator',
+    async (type) => {
+      await using app = await VerifyProject.create(kind, servers, SERIAL_IDS.replace('text', type));
+      await app.init();
+      app.edit('  async handle(event', "  onGap: 'repair',\n$&");
+      const payloads = [
+        '{"zz":1,"a":{"é":"😀</"}}',
+        '[1.0, 1.50, 1e2, 1e-7, 1e21, 0.1, -0.0]',
+        '{"n": 18446744073709551615, "m": -9007199254740993}',
+        ' "text" ',
+        'null',
+      ];
+      await app.start();
+      for (const [n, payload] of payloads.entries())
+        await app.sql(`insert into outbox (id, k, payload) values (${String(n + 1)}, 'a', '${payload}')`);
+      await app.untilHandled(payloads.length);
+      await app.stop();
+      await app.sql('update outbox set processed_at = now()');
+      await app.sql("insert into outbox (id, k, payload) values (9, 'a', '{}')");
+      await app.loseLog();
+      await app.start();
+      await app.untilHandled(9);
+      expect(app.handled('a').join()).toBe('1,2,3,4,5,9');
+    },
+  );
 
   if (kind === 'postgres')
     test('a repair asks before it delivers a row after newer events of its key', async () => {
@@ -120,7 +176,8 @@ test('ids that start over below the history make a gap unknown', async () => {
   await app.stop();
   await app.sql("truncate outbox; insert into outbox (id, k, payload) values (1, 'a', 'new')");
   await app.loseLog();
-  expect((await app.command('verify --repair')).code).toBe(5);
+  expect((await app.command('verify --repair --yes')).code).toBe(5);
+  expect(app.handled()).toEqual(['1']);
 });
 
 test('a table that the pipeline has not started with is not called complete', async () => {

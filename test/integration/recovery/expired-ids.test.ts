@@ -99,25 +99,25 @@ test('a change of the mapping excuses only the rows that were recorded before it
   expect(await missingIds(shop, swapped)).toEqual(['5', '6']);
 });
 
-test('a row of another key with an id from before the history leaves a doubt', async () => {
+test('a row of another key with an id from before the history is missing', async () => {
   const shop = await emptyOutbox('postgres');
   await shop.insert({ 1: 'a' });
   await deliver(shop, { 2: 'a' });
   await shop.db.run('delete from outbox where id = 1');
   await skip(shop, { 1: 'v' });
   await using pipeline = shop.define();
-  expect(await pipeline.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'unrecorded' }] });
+  expect(await pipeline.verify()).toMatchObject({
+    changed: 1,
+    doubts: [{ code: 'reused-ids' }, { code: 'unrecorded' }],
+  });
 });
 
-test('a new server whose log omits rows with expired ids leaves a doubt, until it is accepted', async () => {
+test('a row with an expired id that a new server omits stops the start', async () => {
   const shop = await withExpiredRows('mariadb');
-  for (const statement of ['delete from outbox where id = 1', insertOf('1', 'b')])
+  for (const statement of ['delete from outbox where id = 3', insertOf('3', 'b')])
     await shop.db.run(`set statement sql_log_bin = 0 for ${statement}`);
   await shop.db.run('set global server_id = 4242');
   await using pipeline = shop.define();
-  const doubtful = { verdict: 'unknown', doubts: [{ code: 'reused-ids' }] };
-  await deliver(shop, { 4: 'b' });
-  expect(await pipeline.verify()).toMatchObject(doubtful);
-  await pipeline.verify({ accept: true });
-  expect(await pipeline.verify()).toMatchObject({ verdict: 'complete' });
+  await expect(pipeline.start()).rejects.toThrow('omits row 3');
+  expect(await missingIds(shop)).toEqual(['3']);
 });

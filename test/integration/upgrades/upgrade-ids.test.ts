@@ -3,6 +3,7 @@ import { databaseKinds } from '@strandline/test-kit';
 import { inbox } from 'strandline';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { fixture, PIPELINE, releases } from '../../upgrade/fixtures.js';
+import { deliver } from '../../upgrade/generate/stage.js';
 import { context } from '../shared/inbox-database.js';
 import { expectWhole, restorer, verified } from './upgrade-stage.js';
 
@@ -15,7 +16,9 @@ describe.each(releases('postgres-ids'))('ids of release %s', (release) => {
     test('a repair repeats none of its expired events, and leaves no doubt', async () => {
       const golden = await restored(kind, remembered);
       await expectWhole(golden, remembered);
-      await golden.insert({ 4: 'a', 5: 'z' });
+      // Without key stamps, only a newer record shows that the ids have not started over.
+      await deliver(golden, { 4: 'a' });
+      await golden.insert({ 5: 'z' });
       await golden.db.loseLog();
       {
         await using pipeline = golden.define({ onGap: 'repair' });
@@ -98,17 +101,17 @@ describe.each(releases('postgres-ids'))('ids of release %s', (release) => {
       await expectWhole(golden, ormInbox);
       const effects: string[] = [];
       const handle = inbox(db.adapter(), (_, { id }) => effects.push(id));
-      const deliver = async (): Promise<void> => {
+      const deliverAll = async (): Promise<void> => {
         for (const event of ormInbox.events)
           await handle(restoreEvent(event), context({ pipeline: PIPELINE }));
       };
       if (kind !== 'postgres') {
-        const error = await deliver().catch((thrown: unknown) => thrown);
+        const error = await deliverAll().catch((thrown: unknown) => thrown);
         expect([error, effects]).toMatchObject([{ code: 'INBOX_ENDED' }, []]);
         await db.run(/DELETE FROM [^;]+/.exec(String(error))?.[0] ?? expect.fail('no remedy'));
       }
-      await deliver();
-      await deliver();
+      await deliverAll();
+      await deliverAll();
       expect(effects).toEqual(['2']);
     });
   });

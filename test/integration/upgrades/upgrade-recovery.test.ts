@@ -101,8 +101,8 @@ describe.each(releases('yaml'))('release %s', (release) => {
         await golden.db.run('delete from outbox where id = 1');
         await skip(golden, { 1: 'v' });
         expect(await verified(golden)).toMatchObject({
-          verdict: 'unknown',
-          doubts: [{ code: 'unrecorded' }],
+          verdict: 'missing',
+          doubts: [{ code: 'reused-ids' }, { code: 'unrecorded' }],
         });
       });
 

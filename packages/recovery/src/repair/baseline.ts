@@ -10,19 +10,18 @@ import {
   type Offset,
   type OutboxReader,
   type Position,
+  type RememberedId,
 } from '@strandline/core';
 import { pause, within } from '@strandline/core/timing';
 import {
   decodeProgress,
   errorFields,
-  differs,
   isRetryable,
   type Background,
-  type CompleteHistory,
   type PipelineConfig,
   type Progress,
 } from '@strandline/delivery';
-import { recordedRows, rowsWithIds } from '../history/recorded-rows.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import { checksumOf } from '../history/entries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { type NoteOf } from '../ledger/kind.js';
@@ -95,21 +94,18 @@ export async function recordBaseline(
   await listOf(lists, pipeline, existing.list).writeNote({ ...note, ...now, sample });
 }
 
-/** Whether new rows have taken the ids of a list's first rows. */
-export async function hasReusedIds(
-  context: { outbox: OutboxReader; history: CompleteHistory; pipeline: string },
-  { sample = {}, sampleKeys = {}, takenAt }: BaselineList,
-  keysChangedAt: string,
-): Promise<boolean> {
-  const records = Object.entries(sample).map(([id, checksum]) => ({ id, checksum }));
-  const keys = new Map((takenAt ?? '') > keysChangedAt ? Object.entries(sampleKeys) : []);
-  for await (const [{ id, checksum }, row] of recordedRows(context, records)) {
-    const keyChecksum = keys.get(id);
-    const stamp = keyChecksum === undefined ? undefined : { keyChecksum, committedAt: 0 };
-    // A row that cannot be compared is no sign of reuse.
-    if (row !== null && differs({ checksum, stamp }, row)) return true;
-  }
-  return false;
+/** The records of a list's first rows. If the ids ever start over, new rows take these first. */
+export function sampleOf({ sample = {}, sampleKeys = {}, takenAt }: BaselineList): RememberedId[] {
+  const committedAt = Date.parse(takenAt ?? '') || 0;
+  return Object.entries(sample).map(([id, checksum]) => {
+    const keyChecksum = sampleKeys[id];
+    return {
+      id,
+      // The row was gone at the first start, so any row differs from it.
+      checksum: checksum === UNDELIVERABLE_CHECKSUM ? -1 : checksum,
+      stamp: keyChecksum === undefined ? undefined : { keyChecksum, committedAt },
+    };
+  });
 }
 
 async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Sample> {

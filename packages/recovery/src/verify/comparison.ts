@@ -10,11 +10,11 @@ import {
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
-import { deadLetterPages, inLog, isSameServer, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
+import { deadLetterPages, inLog, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
 import { Erasures } from '../history/erasures.js';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
-import { acceptRows, hasReusedIds, idsOf, type BaselineList } from '../repair/baseline.js';
+import { acceptRows, idsOf, sampleOf, type BaselineList } from '../repair/baseline.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
@@ -76,6 +76,7 @@ interface Read extends Pick<Compared, 'log' | 'gaps'> {
   readonly hasGap: boolean;
   readonly isStrict: boolean;
   readonly baseline: readonly BaselineList[];
+  readonly isBaselineUnsure: boolean;
   readonly isRetyped: boolean;
   readonly late: LateRows;
   readonly boundaries: Boundaries;
@@ -236,11 +237,9 @@ export class Comparison {
       unrepeated: await unrepeatedIds(context, log.offset, timeline),
     };
     // `verify` can come before the owner has checked a new server.
-    const isNewServer =
-      !hasGap && timeline !== null && !isSameServer(log.offset.identity, timeline.state.identity);
     const isStrict =
       this.#options.isStrict === true ||
-      (isNewServer && (await context.recovery.isUnproven(inLog(log.offset))));
+      (!hasGap && timeline !== null && (await context.recovery.isUnproven(inLog(log.offset))));
     // During any repair, lost commits are assumed, because the span that shows them may expire before their repair has
     // ended.
     const mayHaveOldIds =
@@ -252,9 +251,12 @@ export class Comparison {
     else await this.#addRecent(this.#recentRows, timeline, gaps, log.offset.watermark);
     if (!isStrict) await this.#addDeadLetters();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
+    const hasOtherSample = (await this.#check?.checkSample(earlier.flatMap(sampleOf))) === true;
     const baseline = this.#recentRows === null ? await this.#addBaseline() : earlier;
+    const isBaselineUnsure =
+      hasGap && (hasOtherSample || baseline.some(({ mayHaveUnread }) => mayHaveUnread));
     const late = new LateRows(this.#afterRead, gaps, gap !== null, timeline, log.offset.watermark);
-    return { log, gaps, hasGap, isStrict, baseline, late };
+    return { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, late };
   }
 
   async #checkOrder({ log, gaps, boundaries }: Read): Promise<string | null> {
@@ -277,7 +279,7 @@ export class Comparison {
   }
 
   async #judge(
-    { log, gaps, hasGap, isStrict, baseline, isRetyped, late, counts }: Read,
+    { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, isRetyped, late, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
   ): Promise<Omit<Compared, 'orderProblem'>> {
     const context = this.#context;
@@ -298,7 +300,7 @@ export class Comparison {
       gap,
       isKept: log.kept !== undefined,
       gaps,
-      isBaselineUnsure: hasGap && (await this.#isUnsure(baseline, notes)),
+      isBaselineUnsure,
       isRetyped,
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
@@ -461,7 +463,7 @@ export class Comparison {
         this.#knownTypes.add(ids);
         await this.#join.addKnown(
           'preexisting',
-          ids.filter((id) => !unsettled.has(id)),
+          ids.filter((id) => !unsettled.has(id) && !this.isChanged(id)),
         );
       }
     }
@@ -476,13 +478,6 @@ export class Comparison {
         advise`Run ${strandline('verify')} again.`,
       );
     return baseline;
-  }
-
-  async #isUnsure(baseline: readonly BaselineList[], { keysChangedAt }: HistoryNotes): Promise<boolean> {
-    for (const list of baseline)
-      if (list.mayHaveUnread === true || (await hasReusedIds(this.#context, list, keysChangedAt)))
-        return true;
-    return false;
   }
 
   async #listMissing(onMissing: VerifyOptions['onMissing'], late: LateRows): Promise<Listed> {

@@ -195,6 +195,19 @@ export class RowCheck {
     }
   }
 
+  /** Compares the sampled rows of the baseline, and returns whether any differs. */
+  async checkSample(records: readonly RememberedId[]): Promise<boolean> {
+    // They were never delivered, and so do not show that the outbox keeps delivered rows.
+    const { kept } = this.counts;
+    for await (const [rows, from] of rowsWithIds(
+      this.#context.outbox,
+      records.map(({ id }) => id),
+    ))
+      await this.#fitting(records.slice(from, from + rows.length), rows);
+    this.counts.kept = kept;
+    return records.some(({ id }) => this.reused.has(id));
+  }
+
   /**
    * Whether an unmatched row is missing although its id is recorded. That is so if the record is of another row with
    * that id, or of a commit that a failover has lost.

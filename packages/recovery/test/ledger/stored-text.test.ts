@@ -337,13 +337,13 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
       const progress = new CheckProgress({ lists, pipeline: PIPELINE } as unknown as VerifyContext);
       await progress.load('s');
       vi.advanceTimersByTime(5_000);
-      const counts = { entries: 3, kept: 2, keptBeforeGaps: 1, gone: 1, deleted: 0, hasUnchecked: false };
+      const counts = { entries: 3, kept: 2, keptBeforeGaps: 1, gone: 1, deleted: 0 };
       await progress.saveIfDue(counts);
       await progress.remove();
     },
     calls: [
       'read notes',
-      'check = {"subject":"s","at":1767323050000,"counts":{"entries":3,"kept":2,"keptBeforeGaps":1,"gone":1,"deleted":0,"hasUnchecked":false}}',
+      'check = {"subject":"s","at":1767323050000,"counts":{"entries":3,"kept":2,"keptBeforeGaps":1,"gone":1,"deleted":0}}',
       'remove check',
     ],
   },

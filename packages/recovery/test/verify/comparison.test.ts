@@ -92,7 +92,7 @@ test.each<[string, string, readonly Act[], Expected]>([
     'it has an id from before the history',
     'missing',
     [commits('a'), starts, commits('b'), catchesUp, ...LOSES_3, bypassesLog('c', 1)],
-    { missing: '3', doubts: ['unrecorded'] },
+    { missing: '1,3', doubts: ['reused-ids', 'unrecorded'], risks: CHANGED.risks },
   ],
 ])('if %s, verify says %s', async (_, verdict, story, { missing = '', doubts = [], risks = [] }) => {
   const { report } = await compared(await contextAfter(story));
@@ -161,6 +161,10 @@ test.each<[string, string | undefined, readonly Act[]]>([
 test.each<[string, readonly Act[]]>([
   ['payload', [...LOSES_LOG, updatesRow(1)]],
   ['key', [...LOSES_LOG, bypassesLog('c', 1)]],
+  [
+    'payload, and older than the history,',
+    [commits('a'), starts, commits('b'), catchesUp, commits('ab'), logIsGoneThrough(4), updatesRow(1)],
+  ],
   ['key, after its entry has expired', [...EXPIRED, commits('ab'), logIsGoneThrough(4), bypassesLog('c', 1)]],
 ])('a row with another %s needs no repair once it is accepted', async (_, story) => {
   const context = await contextAfter(story);

@@ -58,7 +58,7 @@ export interface Facts {
   isComing(row: Row): boolean;
   /** The application deletes its rows as a rule, or a row of the history is gone. */
   showsDeletions(): boolean;
-  /** It has the id of a row from before the history, of which only the id is recorded. */
+  /** It has the id of a row whose content is not recorded. A repair then leaves it out, and must not claim success. */
   isDisguised(row: Row): boolean;
   /** A failover has undone its deletion, and not the expiry of its entry. */
   mayBeForgotten(row: Row): boolean;

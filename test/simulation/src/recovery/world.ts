@@ -8,7 +8,7 @@ import type { Client } from './client.js';
 import { Database, type Row, type Taken } from './database.js';
 import { finish } from './ending.js';
 import { Erasures } from './erasures.js';
-import { rowNumberOf } from './events.js';
+import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
 import { limitEvidence } from './horizon.js';
 import { Moves } from './moves.js';
@@ -376,9 +376,13 @@ export class World implements Facts {
     return expires && !sharedStore && this.faults.undeleted.has(row);
   }
 
-  isDisguised({ id, n }: Row): boolean {
-    const older = Math.min(n, Math.max(this.scenario.setup.oldRows, this.oracle.unrecordedBelow));
-    return this.rows.slice(0, older).some((row) => row.id === id);
+  isDisguised({ id, key, n }: Row): boolean {
+    const { oldRows, forgetsKeys = false } = this.scenario.setup;
+    const older = this.rows.slice(0, Math.min(n, Math.max(oldRows, this.oracle.unrecordedBelow)));
+    // The record of an undeliverable row has no checksum.
+    const damaged = this.rows.slice(0, n).filter(isDamaged);
+    const alike = damaged.filter((row) => forgetsKeys || row.fate === 'keyless' || row.key === key);
+    return [...older, ...alike].some((row) => row.id === id);
   }
 
   get hasNeighbour(): boolean {
