@@ -4,13 +4,16 @@ import type { SchemaTool } from './tool.js';
 /** Django writes every field, and lets the database number only a primary key. A constraint is in the migrations, and in no query. */
 function counterClass(flavour: ServerKind): string {
   const statements = counterStatements(flavour, { schema: null, name: OUTBOX_TABLE });
+  // PyMySQL takes one statement at a time. Without the second, `setup` records which rows are older than the counter.
+  const sql = flavour === 'postgres' ? statements.join(' ') : (statements[0] ?? '');
   return `class OutboxCounter(models.BaseConstraint):
     """Adds the column seq. It is no field, because only the database may write it."""
 
     def create_sql(self, model, schema_editor):
-${statements.map((sql) => `        schema_editor.deferred_sql.append('${sql}')`).join('\n')}
+        return '${sql}'
 
-    constraint_sql = create_sql
+    def constraint_sql(self, model, schema_editor):
+        schema_editor.deferred_sql.append(self.create_sql(model, schema_editor))
 
     def remove_sql(self, model, schema_editor):
         return "alter table strandline_outbox drop column seq"
