@@ -8,6 +8,7 @@ const REPEATABLE = [
   'init --id',
   'init --key',
   'init --snapshot-order',
+  'init --never-updated',
   'run --pipeline',
   'rebuild --key',
   'replay --key',

@@ -9,6 +9,7 @@ export {
   type StartRequest,
 } from './diagnose/dry-start.js';
 export { GROWTH_WHY, growthVerdict } from './diagnose/growth.js';
+export { counterName, ORDER_WHY, orderVerdict } from './diagnose/row-order.js';
 export { isDocument, scalarText, Unreadable } from './mapping/document-value.js';
 export { DocumentCursor, isJsonDocument, NoDocument, openDocument, utf8Text } from './mapping/document.js';
 export { ColumnReader, uuidDigits, type FieldValue } from './mapping/field-reader.js';
@@ -87,6 +88,7 @@ export { Reconnector, START_OVER_DELAY, StartOverError } from './stream/retries.
 export { CombinedSession } from './table/combined-session.js';
 export { insertionOrder } from './table/insertion-order.js';
 export {
+  isCreationTime,
   knownOrder,
   NO_ORDER,
   NOT_A_TIME,

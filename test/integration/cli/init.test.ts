@@ -318,7 +318,7 @@ describe('strandline init', () => {
     expect(JSON.parse((await strandline(...args)).stdout)).toMatchObject({ steps: adviceOn(kind) });
     expect(folder.read('strandline.config.ts')).toContain("preset: 'strandline'");
     expect(folder.read('strandline.config.ts')).toMatch(
-      /order of created_at, not in commit order.*\n.*\n {2}onGap: 'repair',\n/,
+      /order of seq, not in commit order.*\n.*\n {2}onGap: 'repair',\n/,
     );
   });
 

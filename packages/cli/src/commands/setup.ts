@@ -65,7 +65,8 @@ then delivered in the order that it has named. It moves no line, and does not ap
 Exit codes:
   0    the database fits the config, and the pipelines will start
   1    the server is unreachable or refused a statement, a manual step remains, higher limits await a restart,
-       or a start would stop, or cannot be checked because Redis is down or the password unknown
+       onGap: 'repair' has no known order, or a start would stop, or cannot be checked because Redis is down
+       or the password unknown
   2    invalid arguments or config
 `;
 
@@ -230,6 +231,8 @@ function lastLine(
   if (!isApplied)
     return 'The set-up is not finished. Run it with an administrator in --url, or do what is listed above and run it again.';
   if (awaitsRestart) return 'The set-up is not finished. Restart Postgres, and run it again.';
+  if (!fits && stopped === '')
+    return 'The set-up is not finished. Do what is listed above, and run it again.';
   if (!fits)
     return `The set-up is not finished, and ${stopped} will not start until you do what is listed above. Then run it again.`;
   if (!knowsLogin)

@@ -86,9 +86,9 @@ export function configText(request: ConfigRequest): string {
 }
 
 function outboxOption(request: ConfigRequest, format: ConfigFormat): Line {
-  const { create, table, several, snapshotWhere, snapshotOrder = ['created_at'] } = request.choice;
+  const { create, table, several, snapshotWhere, snapshotOrder } = request.choice;
   const isOnPath = request.flavour !== 'postgres' || table.schema === 'public';
-  if (create && isOnPath && snapshotWhere === undefined && snapshotOrder.join() === 'created_at')
+  if (create && isOnPath && snapshotWhere === undefined && snapshotOrder === undefined)
     return option('outbox', inline({ preset: 'strandline' }));
   return option(several === undefined ? 'outbox' : 'outboxes', block(outboxLines(request, format)));
 }
@@ -99,10 +99,10 @@ const PAYLOAD_FORMATS = {
 };
 
 function outboxLines(
-  { flavour, database = '', choice, key, onGap, isYaml }: ConfigRequest,
+  { flavour, database = '', choice, key, isYaml }: ConfigRequest,
   { valueText }: ConfigFormat,
 ): Line[] {
-  const { table, several, mapping, snapshotWhere, snapshotOrder = onGap?.snapshotOrder } = choice;
+  const { table, several, mapping, snapshotWhere, snapshotOrder } = choice;
   const { type, payload, payloadFormat, headers } = mapping;
   // On MySQL, a table's schema is the database.
   const own = `${formatTableName({ schema: null, name: database })}.`;

@@ -1,13 +1,14 @@
 import { millisecondsOf } from '@strandline/core';
+import { NOT_A_TIME } from '@strandline/source-kit';
 import { SetupError, type Choice, type TableFacts } from '@strandline/source-kit/setup';
 import type { Asker } from './asker.js';
 import { columnsOf } from './guess/guessed.js';
-import { isNamedAsCreation } from './guess/snapshot-order.js';
 import { DEFAULT_KEEP, type InitOptions } from './options.js';
 import { tableText } from './table-text.js';
 
 /** An integer is left out: if it counted seconds, pruning would take every row for old. */
 const TIME = /^(timestamp|date)/;
+const CREATION_TIME = /^(date)?(creat|insert|occurr|added|recorded)|^(timestamp|ts)$/;
 
 /**
  * Pruning deletes the user's rows, so it is on only after a flag or a yes.
@@ -56,6 +57,8 @@ export function creationColumn(tables: readonly TableFacts[]): string | null {
   const isTimeInAll = (name: string): boolean =>
     tables.every(({ columns }) => columns.some((column) => column.name === name && TIME.test(column.type)));
   return (
-    columnsOf(first).find((column) => isNamedAsCreation(column) && isTimeInAll(column.name))?.name ?? null
+    columnsOf(first).find(
+      ({ name, plain }) => CREATION_TIME.test(plain) && !NOT_A_TIME.test(plain) && isTimeInAll(name),
+    )?.name ?? null
   );
 }

@@ -9,6 +9,7 @@ import {
 import { CliError } from '../errors.js';
 import type { OffsetsChoice } from './config-text.js';
 import { checkSameColumns, decideMapping, mappedColumns, type DecidedMapping } from './decide-mapping.js';
+import { decidePartitions } from './decide-partitions.js';
 import { decidePrune } from './decide-prune.js';
 import { decideStart } from './decide-start.js';
 import { OUTBOX_MAPPING, decideTable } from './decide-table.js';
@@ -39,6 +40,8 @@ export interface Decision {
   readonly candidate: Candidate | null;
   /** Every inspected table that the pipeline reads. */
   readonly tables: readonly TableFacts[];
+  /** The partitioning columns of which the user has said that nothing updates them. */
+  readonly neverUpdated: readonly string[];
 }
 
 /** The end of a database's name that would be misleading in a config for all environments. */
@@ -72,7 +75,8 @@ export async function decide(
   const matches = new Set(several?.matches.map(tableText));
   const tables = survey.tables.filter((table) => table === chosen.table || matches.has(tableText(table)));
   checkSameColumns(tables, mapping);
-  const start = decideStart(options, facts, mapping.id);
+  const neverUpdated = await decidePartitions(options, tables, asker);
+  const start = decideStart(options, facts);
   const proposed = pipelineNameOf(survey.database.replace(ENVIRONMENT, ''), name);
   const offsets = await decideOffsets(options, asker);
   const handler = await decideHandler(options, asker);
@@ -101,6 +105,7 @@ export async function decide(
     key,
     candidate: candidate && { ...candidate, unneeded: unusedColumns(candidate, mapping, start) },
     tables,
+    neverUpdated,
   };
 }
 

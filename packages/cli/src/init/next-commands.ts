@@ -93,6 +93,7 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[], c
     start: options.hasStart === true ? options.start : unless(options.start, 'now'),
     'snapshot-where': options.snapshotWhere,
     'snapshot-order': options.snapshotOrder,
+    'never-updated': options.neverUpdated,
     role: unless(options.role, DEFAULT_ROLE),
     out: options.out,
     force: options.force,
@@ -102,13 +103,14 @@ export function applyCommand(options: InitOptions, shown: readonly Variable[], c
 }
 
 /** The flags that stand for the answers on a terminal, so that the next run arrives at the same config. */
-export function answersOf({ choice, relay }: Decision): Partial<InitOptions> {
+export function answersOf({ choice, relay, neverUpdated }: Decision): Partial<InitOptions> {
   const { create, table, mapping, name, prune } = choice;
   return {
     ...(create ? { createTable: true } : { table: [tableText(table)], id: fieldLabel(mapping.id) }),
     ...(!create && { key: mapping.key.map(fieldLabel), payload: fieldLabel(mapping.payload ?? '') }),
     ...(prune && { prune: prune.keep }),
     ...relay?.options,
+    neverUpdated,
     name,
   };
 }

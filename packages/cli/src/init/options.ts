@@ -30,6 +30,7 @@ export interface InitOptions {
   readonly hasStart?: boolean;
   readonly snapshotWhere?: string;
   readonly snapshotOrder?: readonly string[];
+  readonly neverUpdated?: readonly string[];
   readonly role: string;
   readonly out?: string;
   /** A YAML config is to be written, so the handler cannot be the user's own code. It is not a flag. */
@@ -120,9 +121,10 @@ export function withInitOptions(command: Command): Command {
     )
     .option(
       '--snapshot-order <column>',
-      'the order of the snapshot; repeat it for several columns (default: a serial or time column)',
+      "the order of a key's rows in a snapshot or repair; repeat it for several columns (default: a counter or version)",
       several,
     )
+    .option('--never-updated <column>', 'confirm that nothing updates this partitioning column', several)
     .option(
       '--role <name>',
       'database user that the pipeline connects as; it may exist already',

@@ -119,7 +119,7 @@ export function isOfDatabase({ place, check }: ComponentFinding): boolean {
 
 /** The checks that try a capability. */
 const ATTEMPT =
-  /^(postgres|mysql)-(offset|stream|start-record|snapshot|lock-tables|select|hidden-tables|replay|verify)$/;
+  /^(postgres|mysql)-(offset|stream|start-record|snapshot|lock-tables|select|hidden-tables|replay|verify|order)$/;
 
 /** Whether every check has run and none has failed. An attempt that timed out is only a warning, but proves nothing. */
 export function isProved(checks: Checks | null): boolean {

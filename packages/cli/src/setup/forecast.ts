@@ -20,11 +20,11 @@ export async function forecastOf(
     sentences.push(
       `The first start of ${name} reads the rows since the set-up from the table, but ${sign}. It cannot deliver a row that the application deletes before then. To miss none, start the pipeline before the application writes its events.`,
     );
-  const tied = stamps.find(({ canTie }) => canTie);
+  const tied = stamps.find(({ order, canTie }) => order.length === 0 || canTie);
   if (tied !== undefined)
     sentences.push(
       tied.order.length === 0
-        ? `No column of ${tied.table} gives the order of its rows, so the first start of ${name} will stop if one key has two rows since the set-up. Set outbox.snapshotOrder, or start the pipeline before the application writes events.`
+        ? `No column of ${tied.table} gives the order of its rows, so the first start of ${name} will stop if one key has two rows since the set-up. Add a counter, set outbox.snapshotOrder, or start the pipeline before the application writes events.`
         : `The rows until the first start of ${name} come in the order of ${tied.order.join(', ')}. If that leaves the order of two rows of one key open, the start will stop and ask.`,
     );
   if (stamps.length > 1)

@@ -16,6 +16,9 @@ const SAVES_OFFSETS = /^(offsets|redis-(version|role|cluster|commands)|file-dire
 /** The dry run of the source's start. */
 const DRY_START = /^(postgres|mysql)-offset$/;
 
+/** A set-up fails with this check, but the pipeline starts. It would stop only at a gap. */
+const KNOWN_ORDER = /^(postgres|mysql)-order$/;
+
 const ASKS_FIRST = ['pipeline-environment', FIRST_START_CHECK];
 
 /** Whether the pipeline is not known to start. A receiver that is down only delays its events. */
@@ -23,7 +26,7 @@ export function stopsStart(finding: ComponentFinding): boolean {
   const { result, check } = finding;
   if (result !== 'fail') return DRY_START.test(check) && isUnproved(finding);
   return (
-    isOfDatabase(finding) ||
+    (isOfDatabase(finding) && !KNOWN_ORDER.test(check)) ||
     check === FIRST_START_CHECK ||
     check === REHEARSAL_CHECK ||
     SAVES_OFFSETS.test(check)

@@ -1,3 +1,4 @@
+import type { OrderCandidate } from '@strandline/source-kit';
 import type { Choice, TableFacts } from '@strandline/source-kit/setup';
 import { expect, test } from 'vitest';
 import { OUTBOX_MAPPING } from '../../src/init/decide-table.js';
@@ -15,35 +16,51 @@ const CHOICE: Choice = {
 };
 const outbox = (columns: string, facts: Partial<TableFacts> = {}): TableFacts =>
   table('outbox', columns, facts);
-const SERIAL = outbox('id bigint; created_at timestamp');
+/** `id` and `key` are text, unless they are among these columns. */
+function ordered(
+  kinds: Record<string, OrderCandidate['kind']>,
+  ...uniqueKeys: string[][]
+): Pick<TableFacts, 'order'> {
+  const columns = Object.entries({ id: 'other', key: 'other', ...kinds } as const).map(([name, kind]) => ({
+    name,
+    kind,
+  }));
+  return { order: { columns, uniqueKeys } };
+}
+const COUNTED = ordered({ id: 'counter' });
+const SERIAL = outbox('id bigint; created_at timestamp', COUNTED);
+const TIMED = outbox('id uuid; created_at timestamp', ordered({ created_at: 'time' }));
 const DELETED = { writes: { inserted: 9, updated: 0, deleted: 9 } };
 const DEBEZIUM = 'id uuid; aggregatetype text; aggregateid text; type text; created_at timestamp';
 
 test.each([
-  ['an integer id', [SERIAL], 'id', undefined],
-  ['a creation time', [outbox('id uuid; created_by bigint; created_at timestamp')], 'created_at', undefined],
+  ['a counter as the id', [SERIAL], {}, 'id'],
+  ['a counter beside the id', [outbox('id uuid; n bigint', ordered({ n: 'counter' }))], {}, 'n'],
   [
-    'a time that the source would not find',
-    [outbox('id uuid; recorded_at timestamp')],
-    'recorded_at',
-    ['recorded_at'],
+    'a version within the key',
+    [outbox('id uuid; version int', ordered({ version: 'integer' }, ['key', 'version']))],
+    {},
+    'version',
   ],
-  ["Debezium's layout with rows", [outbox(DEBEZIUM, { sample: [{ id: '1' }] })], 'created_at', undefined],
+  ["the user's order", [TIMED], { snapshotOrder: ['created_at'] }, 'created_at'],
+  ["Debezium's layout with rows", [outbox(DEBEZIUM, { ...COUNTED, sample: [{ id: '1' }] })], {}, 'id'],
   [
     'a new, empty table',
-    [outbox('id uuid; aggregateType text; aggregateId text; type text; createdAt timestamp', { sample: [] })],
-    'createdAt',
-    undefined,
+    [outbox('id bigint; aggregateType text; aggregateId text; type text', { ...COUNTED, sample: [] })],
+    {},
+    'id',
   ],
-  ['a table that init creates', [], 'created_at', undefined],
-] as const)('init chooses repair for %s', (_, tables, column, snapshotOrder) => {
-  const chosen = chooseOnGap(CHOICE, tables);
-  expect([chosen.action, chosen.snapshotOrder]).toEqual(['repair', snapshotOrder]);
+  ['a table that init creates', [], {}, 'seq'],
+] as const)('init chooses repair for %s', (_, tables, choice, column) => {
+  const chosen = chooseOnGap({ ...CHOICE, ...choice }, tables);
+  expect(chosen.action).toBe('repair');
   expect(chosen.explanation.join(' ')).toContain(`in the order of ${column}, not in commit order`);
 });
 
 test.each([
-  ['no column gives the order', [outbox('id uuid; created_by bigint; updated_at timestamp')], {}],
+  ['no counter or version', [TIMED], {}],
+  ['no counter or version', [outbox('id bigint', ordered({ id: 'integer' }))], {}],
+  ['no counter or version', [SERIAL, TIMED], {}],
   ['get deleted', [SERIAL, { ...SERIAL, ...DELETED }], {}],
   ['get deleted', [{ ...SERIAL, hasDeletes: true }], {}],
   ['Wolverine deletes', [LAYOUTS.wolverine], {}],
@@ -54,5 +71,5 @@ test.each([
   const { action, explanation, deletesRows } = chooseOnGap({ ...CHOICE, ...choice }, tables);
   expect([action, deletesRows]).toEqual(['stop', /delete|Debezium/.test(reason)]);
   expect(explanation.join(' ')).toContain(reason);
-  expect(explanation.join(' ').includes("onGap: 'repair'")).toBe(deletesRows);
+  expect(explanation.join(' ')).toContain("add onGap: 'repair'");
 });

@@ -9,7 +9,12 @@ export function orderOf({ table, outbox }: MappedTable): KnownOrder {
   return knownOrder(outbox, { columns: candidatesOf(table), uniqueKeys: table.uniqueKeys });
 }
 
-export function candidatesOf({ columns, counter }: TableFacts): OrderCandidate[] {
+export function candidatesOf({
+  columns,
+  counter,
+}: Pick<TableFacts, 'counter'> & {
+  readonly columns: readonly { readonly name: string; readonly type: string }[];
+}): OrderCandidate[] {
   return columns.map(({ name, type }) => {
     if (name === counter) return { name, kind: 'counter' };
     if (/^(tiny|small|medium|big)?int\b/.test(type)) return { name, kind: 'integer' };

@@ -140,7 +140,7 @@ export async function describeTable(
   };
 }
 
-async function countsByOne(sql: MysqlClient): Promise<boolean> {
+export async function countsByOne(sql: MysqlClient): Promise<boolean> {
   const [row] = await queryRows(sql, 'select @@global.auto_increment_increment as step');
   return Number(row?.['step']) === 1;
 }

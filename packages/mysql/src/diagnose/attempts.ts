@@ -14,6 +14,7 @@ import {
   GROWTH_WHY,
   growthVerdict,
   listTables,
+  ORDER_WHY,
   type DiagnosticQueries,
 } from '@strandline/source-kit';
 import {
@@ -41,10 +42,11 @@ import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
 import { MysqlOutboxSession, queryError } from '../table/outbox-session.js';
 import { columnsProblem, type MysqlFacts } from './facts.js';
+import { knownOrderVerdict } from './row-order.js';
 
 const ER_DBACCESS_DENIED_ERROR = 1044;
 
-interface Attempts extends Pick<DiagnosisRequest, 'pipeline' | 'readsTable' | 'prunes'> {
+interface Attempts extends Pick<DiagnosisRequest, 'pipeline' | 'readsTable' | 'prunes' | 'repairsGaps'> {
   readonly sql: MysqlClient;
   readonly connector: Connector;
   readonly config: MysqlConfig;
@@ -65,6 +67,13 @@ export async function attempt(request: Attempts, queries: DiagnosticQueries): Pr
   // A query would otherwise wait behind DDL for as long as the server's default, a year.
   await sql.run(`set session lock_wait_timeout = ${String(Math.floor(DIAGNOSTIC_TIMEOUT / 1_000))}`);
   return queries.attempt([
+    {
+      /** With `onGap: 'repair'`, every outbox table has a counter, a version within the key, or `snapshotOrder`. */
+      check: 'mysql-order',
+      why: ORDER_WHY,
+      isDue: hasTables && request.repairsGaps === true,
+      run: () => knownOrderVerdict(sql, mapped),
+    },
     {
       /** With `firstStart` and no offset, the user can create and write `strandline_starts`. */
       check: 'mysql-start-record',

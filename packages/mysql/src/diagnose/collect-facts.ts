@@ -37,7 +37,7 @@ import {
 
 export interface Diagnosis extends Pick<
   DiagnosisRequest,
-  'pipeline' | 'offset' | 'lag' | 'readsTable' | 'prunes'
+  'pipeline' | 'offset' | 'lag' | 'readsTable' | 'prunes' | 'repairsGaps'
 > {
   readonly config: MysqlConfig;
   readonly connector: Connector;

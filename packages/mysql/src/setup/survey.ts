@@ -24,7 +24,9 @@ import {
   type TableEntry,
 } from '../catalog/definitions.js';
 import { isDropped } from '../catalog/outboxes.js';
+import { candidatesOf } from '../catalog/row-order.js';
 import { isWritable } from '../catalog/server.js';
+import { countsByOne } from '../catalog/table.js';
 import type { SetupServer } from './needs.js';
 
 const READ_ONLY =
@@ -45,6 +47,7 @@ export async function surveyServer(
   const entries = (await readEntries(sql, candidates, { rows: true })).filter(isBaseTable);
   const columns = await readColumns(sql, entries);
   const indexes = await readIndexes(sql, entries);
+  const hasCounters = await countsByOne(sql);
   const tables: TableFacts[] = [];
   for (const [index, entry] of entries.entries()) {
     const own = columns[index] ?? [];
@@ -53,7 +56,10 @@ export async function surveyServer(
       flavour === 'mariadb' && own.some(({ type }) => /^\w*text/.test(type))
         ? await jsonColumns(sql, entry)
         : null;
-    tables.push(tableFacts(entry, own, indexes[index] ?? [], json));
+    const facts = tableFacts(entry, own, indexes[index] ?? [], json);
+    const counter = own.find(({ isAutoIncrement }) => hasCounters && isAutoIncrement)?.name;
+    const order = { columns: candidatesOf({ columns: own, counter }), uniqueKeys: facts.uniqueKeys ?? [] };
+    tables.push({ ...facts, order });
   }
   return {
     flavour,

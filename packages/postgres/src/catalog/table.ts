@@ -36,6 +36,8 @@ export interface ColumnFacts {
   /** That sequence hands out one value at a time, in ascending order. */
   readonly isCounter?: boolean;
   readonly isNullable?: boolean;
+  /** The table or one of its partitions is partitioned by it, or by an expression of it. */
+  readonly isPartitionKey?: boolean;
 }
 
 export interface ColumnDescription extends Required<ColumnFacts> {
@@ -91,6 +93,7 @@ export const SEQUENCES = `(
 // any number. Postgres 18 can publish stored generated columns, and no version publishes virtual ones.
 // A session that caches a sequence uses its values long after they were taken. An increment above 1 is the sign of an
 // application that does the same, as Hibernate does.
+// A partitioning column depends internally on its table.
 // `limit 1` keeps the planner's cost estimate low, because a high one triggers JIT compilation.
 const COLUMNS = `
   select attname as name, format_type(atttypid, -1) as "typeName", base.oid::int8 as "typeOid",
@@ -101,6 +104,9 @@ const COLUMNS = `
       where adrelid = attrelid and adnum = attnum and pg_get_expr(adbin, adrelid) like 'nextval(%') as "isSerial",
     exists (select from pg_sequence where seqrelid in ${SEQUENCES} and seqincrement = 1 and seqcache = 1 and not seqcycle)
       as "isCounter",
+    c.relkind = 'p' and exists (select from pg_depend d join pg_attribute k on k.attrelid = d.objid and k.attnum = d.objsubid
+      where d.classid = 'pg_class'::regclass and d.objid = any (array(select relid::oid from pg_partition_tree(c.oid)))
+        and d.refobjid = d.objid and d.deptype = 'i' and k.attname = a.attname) as "isPartitionKey",
     exists (select from pg_index where indrelid = attrelid and indisprimary and attnum = any (indkey)) as "isPrimary"
   from pg_attribute a left join lateral (
     with recursive chain (oid, mod) as (

@@ -17,6 +17,7 @@ import { diagnosePublicAccess } from './public-access.js';
 import { PUBLICATION_CHECKS } from './publication.js';
 import { attemptReads } from './read-attempts.js';
 import { RETENTION_CHECKS } from './retention.js';
+import { diagnoseRowOrder } from './row-order.js';
 import { ADDRESS_CHECK, SERVER_CHECKS } from './server.js';
 import { directAddress, serviceOfHost } from '../config/advice.js';
 import { SLOT_CHECKS } from './slot.js';
@@ -52,6 +53,7 @@ export async function diagnose(
       return [
         ...findingsOf(POSTGRES_CHECKS, facts),
         ...outboxes,
+        ...(await diagnoseRowOrder(sql, facts, queries)),
         ...(await diagnosePublicAccess(sql, request, facts, queries)),
         ...(await attemptLog(sql, request, { ...asked, facts }, queries)),
         ...(await attemptReads(sql, request, { ...asked, facts }, queries)),

@@ -10,6 +10,8 @@ import { printableSql } from '@strandline/sql';
 import type pg from 'pg';
 import { readKeys } from '../catalog/keys.js';
 import { readTablePrivileges } from '../catalog/privileges.js';
+import { progressColumns } from '../catalog/progress-columns.js';
+import { candidateOf } from '../catalog/row-order.js';
 import { readStatistics } from '../catalog/statistics.js';
 import {
   describeTablesByOid,
@@ -57,6 +59,8 @@ export async function surveyTables(
           })),
         // A partial index counts too: it still shows that a column is meant as an identifier.
         uniqueKeys: keys.get(oid)?.uniqueKeys.map(({ columns }) => columns) ?? [],
+        order: { columns: table.columns.map(candidateOf), uniqueKeys: table.uniqueColumns },
+        progressColumns: progressColumns(table.columns),
         primaryKey: primaryKeyOf(table.columns),
         ...(statistics.get(oid) ?? { rows: null, writes: null }),
         obstacle: obstacle && { ...obstacle, owner: owners.get(oid) },

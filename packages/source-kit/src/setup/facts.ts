@@ -1,3 +1,5 @@
+import type { OrderFacts } from '../table/known-order.js';
+
 /** Reported by the server, because a URL's scheme does not distinguish MySQL from MariaDB. */
 export type ServerKind = 'postgres' | 'mysql' | 'mariadb';
 
@@ -52,6 +54,10 @@ export interface TableFacts {
   readonly primaryKey: readonly string[];
   /** The columns of each unique index. */
   readonly uniqueKeys?: readonly (readonly string[])[];
+  /** The table as `knownOrder` gets it from the source. */
+  readonly order?: OrderFacts;
+  /** The partitioning columns whose update would be logged as an insert, if they look like a mark of progress. */
+  readonly progressColumns?: readonly string[];
   /** Absent until the table is sampled; null if its rows could not be read. */
   readonly sample?: readonly SampleRow[] | null;
   /** The server's estimate, or null if it has none. */

@@ -52,6 +52,7 @@ export {
 } from './steps.js';
 export {
   type OutboxAccess,
+  COUNTER,
   counterStatements,
   createsOutbox,
   isStandardOutbox,

@@ -5,6 +5,8 @@ import type { Choice } from './choice.js';
 import type { ServerKind } from './facts.js';
 import { statement, type Step } from './steps.js';
 
+export { COUNTER } from '@strandline/outbox/internal/ddl';
+
 export const OUTBOX_TABLE = 'strandline_outbox';
 
 /** Stands for the application's user in a printed statement. */

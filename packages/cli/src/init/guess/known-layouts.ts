@@ -1,7 +1,7 @@
 import { parseJsonPath, PRESETS, type OutboxField, type Preset } from '@strandline/source-kit';
 import { plain, type MappedField, type TableFacts } from '@strandline/source-kit/setup';
 
-interface Layout extends Pick<Preset, 'id' | 'key' | 'type' | 'payload' | 'snapshotOrder'> {
+interface Layout extends Pick<Preset, 'id' | 'key' | 'type' | 'payload'> {
   readonly headers?: OutboxField | undefined;
 }
 
@@ -12,7 +12,6 @@ export interface KnownLayout {
   readonly type: MappedField;
   readonly payload: string;
   readonly headers: MappedField | null;
-  readonly snapshotOrder: readonly string[];
 }
 
 /** The pattern is matched against the `plain` table name. */
@@ -91,21 +90,18 @@ export function knownLayout(table: TableFacts): KnownLayout | null {
     const path = typeof field.path === 'string' ? parseJsonPath(field.path) : field.path;
     return { column: spelled(field.column), path: path ?? [] };
   };
-  const found = LAYOUTS.find(([, name, { id, key, type, payload, headers, snapshotOrder = [] }, ...more]) => {
-    const fields = [id, key, type, payload, headers, ...snapshotOrder, ...more].filter(
-      (one) => one !== undefined,
-    );
+  const found = LAYOUTS.find(([, name, { id, key, type, payload, headers }, ...more]) => {
+    const fields = [id, key, type, payload, headers, ...more].filter((one) => one !== undefined);
     return name.test(plain(table.name)) && fields.every((field) => columns.has(plain(columnOf(field))));
   });
   if (found === undefined) return null;
-  const [framework, , { key, type, payload, headers, snapshotOrder = [] }] = found;
+  const [framework, , { key, type, payload, headers }] = found;
   return {
     framework,
     key: key === undefined ? null : resolve(key),
     type: resolve(type),
     payload: spelled(columnOf(payload)),
     headers: headers === undefined ? null : resolve(headers),
-    snapshotOrder: snapshotOrder.map(spelled),
   };
 }
 

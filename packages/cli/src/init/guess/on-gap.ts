@@ -1,8 +1,7 @@
-import { insertionOrder, type OrderCandidate } from '@strandline/source-kit';
-import { kindOf, type Choice, type ColumnFacts, type TableFacts } from '@strandline/source-kit/setup';
+import { knownOrder } from '@strandline/source-kit';
+import { COUNTER, type Choice, type TableFacts } from '@strandline/source-kit/setup';
 import { fieldOf } from './field.js';
 import { knownLayout } from './known-layouts.js';
-import { guessSnapshotOrder } from './snapshot-order.js';
 
 /** What the pipeline does when its slot or binlog is lost. */
 export interface GapChoice {
@@ -11,12 +10,13 @@ export interface GapChoice {
   readonly explanation: readonly string[];
   /** The application deletes outbox rows, so the history has to keep their payloads. */
   readonly deletesRows: boolean;
-  /** Set if a repair would not find the best column by itself. */
-  readonly snapshotOrder?: readonly string[];
 }
 
 const ACROSS_TABLES =
   'It also stops if one key has missed rows in several tables, because their order is unknown.';
+
+const ADD_COUNTER =
+  "To change that, add onGap: 'repair' to the config and run setup, which prints the statement for a counter.";
 
 /** Their relays delete a row, or its payload, once it is sent. CAP does so a day later. */
 const DELETING_FRAMEWORKS: ReadonlySet<string> = new Set([
@@ -39,7 +39,7 @@ const DEBEZIUM_COLUMNS = ['aggregatetype', 'aggregateid', 'type'];
 /** @param tables those that the pipeline reads, the sampled one first; empty if the table is still to be created */
 export function chooseOnGap(choice: Choice, tables: readonly TableFacts[]): GapChoice {
   const [table] = tables;
-  if (table === undefined) return repair(choice.snapshotOrder ?? ['created_at'], false);
+  if (table === undefined) return repair(choice.snapshotOrder ?? [COUNTER]);
   const deletion = tables.map(deletionSign).find((sign) => sign !== null);
   if (deletion !== undefined) {
     const { explanation } = stop(`${deletion}, and a repair needs the rows`);
@@ -49,12 +49,12 @@ export function chooseOnGap(choice: Choice, tables: readonly TableFacts[]): GapC
       explanation: [...explanation, "If your rows are kept, add onGap: 'repair' to the config."],
     };
   }
-  const order = choice.snapshotOrder ?? guessSnapshotOrder(table, choice.mapping.id);
-  if (order === null) return stop('no column gives the order of the rows');
-  const id = fieldOf(choice.mapping.id).column;
-  const { columns } = insertionOrder({ id }, table.columns.map(candidateOf));
-  const isDefault = order.length === 0 || order.join() === columns.join();
-  const chosen = repair(isDefault ? columns : order, !isDefault);
+  const orders = tables.map((one) => orderOf(choice, one));
+  if (orders.some((columns) => columns.length === 0)) {
+    const { explanation, ...stopping } = stop('no counter or version gives the order of the rows');
+    return { ...stopping, explanation: [...explanation, ADD_COUNTER] };
+  }
+  const chosen = repair(orders[0] ?? []);
   return choice.several === undefined
     ? chosen
     : { ...chosen, explanation: [...chosen.explanation, ACROSS_TABLES] };
@@ -72,12 +72,14 @@ export function deletionSign(table: TableFacts): string | null {
     : null;
 }
 
-function candidateOf({ name, type, isSerial }: ColumnFacts): OrderCandidate {
-  if (kindOf(type) === 'integer') return { name, kind: isSerial === true ? 'counter' : 'integer' };
-  return { name, kind: /^(timestamp|datetime)/.test(type) ? 'time' : 'other' };
+/** The columns by which the source will sort the rows; empty if their order is unknown. */
+function orderOf({ mapping, snapshotOrder }: Choice, { order }: TableFacts): readonly string[] {
+  const key = mapping.key.map(fieldOf).flatMap(({ column, path }) => (path === undefined ? column : []));
+  const outbox = { id: fieldOf(mapping.id).column, key, ...(snapshotOrder && { snapshotOrder }) };
+  return knownOrder(outbox, order ?? { columns: [], uniqueKeys: [] }).columns;
 }
 
-function repair(order: readonly string[], isNamed: boolean): GapChoice {
+function repair(order: readonly string[]): GapChoice {
   return {
     action: 'repair',
     deletesRows: false,
@@ -86,7 +88,6 @@ function repair(order: readonly string[], isNamed: boolean): GapChoice {
       `Those rows come in the order of ${order.join(', ')}, not in commit order. The two agree if the application`,
       'locks a key before that value is assigned. Where a repair is not safe, the pipeline stops and says why.',
     ],
-    ...(isNamed && { snapshotOrder: order }),
   };
 }
 

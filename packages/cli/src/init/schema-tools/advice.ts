@@ -25,7 +25,7 @@ type OutboxKind = 'new' | 'standard' | 'other';
 
 const WITHOUT_TOOL: SchemaAdvice = {
   tool: null,
-  why: "The table strandline_outbox belongs in your application's migrations, or a schema tool may drop it with its undelivered events. Its writers must leave created_at to the database, because a repair sorts by it. See docs/guides/schema-tools.md.",
+  why: "The table strandline_outbox belongs in your application's migrations, or a schema tool may drop it with its undelivered events. Its writers must leave seq to the database, because a repair sorts by it. See docs/guides/schema-tools.md.",
   text: null,
 };
 
