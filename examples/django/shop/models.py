@@ -45,10 +45,10 @@ class OutboxCounter(models.BaseConstraint):
     """Adds the column seq. It is no field, because only the database may write it."""
 
     def create_sql(self, model, schema_editor):
-        schema_editor.deferred_sql.append('alter table "strandline_outbox" add column seq bigint not null default 0;')
-        schema_editor.deferred_sql.append('alter table "strandline_outbox" alter column seq drop default, alter column seq add generated always as identity (restart with 1000000000000);')
+        return 'alter table "strandline_outbox" add column seq bigint not null default 0; alter table "strandline_outbox" alter column seq drop default, alter column seq add generated always as identity (restart with 1000000000000);'
 
-    constraint_sql = create_sql
+    def constraint_sql(self, model, schema_editor):
+        schema_editor.deferred_sql.append(self.create_sql(model, schema_editor))
 
     def remove_sql(self, model, schema_editor):
         return "alter table strandline_outbox drop column seq"

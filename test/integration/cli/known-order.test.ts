@@ -85,7 +85,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
             `create table outbox (${columns}) partition by range columns (created_at) (partition rest values less than (maxvalue))`,
           ]),
     );
-    await init(0, '--apply', '--start', 'snapshot');
+    await init(0, '--apply');
     const config = readFileSync(folder.file(CONFIG), 'utf8');
     expect(config).not.toMatch(/^ *(snapshotOrder|onGap):/m);
 

@@ -443,3 +443,20 @@ test('a column is neither listed as unused nor guessed for another role once the
   const { choice } = await decide(survey, { ...options, payload: 'metadata' }, null);
   expect(choice.mapping.headers).toBeNull();
 });
+
+test('a partitioning column that can mark progress needs an answer, which the next command repeats', async () => {
+  const survey = { ...SURVEY, tables: [{ ...RAILS, progressColumns: ['published'] }] };
+  const options = {
+    ...OPTIONS,
+    table: ['outbox_events'],
+    name: 'shop',
+    offsetsDirectory: 'offsets',
+    webhook: 'https://shop.test',
+    key: ['aggregate_id'],
+  };
+
+  await expect(decide(survey, options, null)).rejects.toMatchObject({ code: 'CLI_INIT_MISSING' });
+  await expect(decide(survey, options, new ScriptedAsker('no'))).rejects.toThrow(/partitioned by published/);
+  const answers = answersOf(await decide(survey, options, new ScriptedAsker('yes')));
+  expect(applyCommand({ ...options, ...answers }, [])).toContain('--never-updated published');
+});
