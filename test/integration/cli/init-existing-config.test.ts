@@ -141,6 +141,16 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
       expect(await live.delivered()).toEqual(['2', '3']);
     });
 
+    test('refuses it also if this database has no outbox yet', async () => {
+      const live = await project('early', naming('early'));
+      succeeds(await live.setUp());
+      expect(await live.delivered()).toEqual(['1']);
+      const staging = await project('early_staging', naming('early'));
+      await server.run('drop table early_staging.outbox');
+      const { code, stderr } = await staging.setUp();
+      expect([code, stderr]).toEqual([1, expect.stringContaining('SETUP_TABLE')]);
+    });
+
     const tables = (list: string) => (text: string) =>
       text.replace('outbox: {', 'outboxes: {').replace(/table: .*/, `table: ${list},`);
     const yaml = () =>

@@ -201,11 +201,6 @@ export const EXEMPTIONS = {
       "If the history is in another database and the row's entry has expired, the row counts as missing: it can stop a start, and a repair delivers it again.",
     neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
-  deletedDuringRepair: {
-    page: 'docs/reference/rare-faults.md',
-    sentence: 'A row that is deleted during a repair is reported when the repair reaches it, and not before.',
-    neededBy: ['recovery', 'a row was deleted after a repair had read it'],
-  },
   outdatedAnswer: {
     page: 'docs/reference/promises.md',
     sentence:
@@ -262,15 +257,6 @@ export const EXEMPTIONS = {
     page: 'docs/reference/promises.md',
     sentence: 'A pause or hold that no running owner had applied yet is lost without a warning.',
     neededBy: ['recovery', 'a failover loses a hold that no owner has seen'],
-  },
-  forgottenNeighbour: {
-    page: 'docs/guides/cleaning-up.md',
-    sentence:
-      'After the outbox has moved to another server, also list the pipelines that have not yet moved to that server, because the pruner may not recognize them.',
-    neededBy: [
-      'recovery',
-      'a neighbour had missed a failover before the move, and the pruning pipeline had no history',
-    ],
   },
   failedDeletion: {
     page: 'docs/guides/cleaning-up.md',

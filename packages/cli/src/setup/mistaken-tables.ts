@@ -1,7 +1,8 @@
 /*
  * On MySQL and MariaDB, a config that names `shop.outbox` reads that table through the URL of any database. If the database
  * `shop_staging` were set up for it, staging's user would get production's outbox, and take its events. Reading another database
- * can also be intended, so `setup` objects only if this database has such a table itself, which the config does not read.
+ * can also be intended, so `setup` objects only if this database has such a table itself, which the config does not read, or if the other
+ * database has been set up itself, and the config reads nothing here.
  * A pattern of databases stands for tenants, whose migrations often give the main database an outbox too.
  */
 import { formatTableName, TablePattern } from '@strandline/source-kit';
@@ -39,7 +40,7 @@ export async function refuseMistakenTables(
   const flags = settings.tables.map((table) => `--table ${shellText(table)}`).join(' ');
   throw new SetupError(
     'SETUP_TABLE',
-    `The pipeline ${name} reads ${tables.map(({ text }) => text).join(', ')}, although the database ${database} has its own table of that name. Nothing was changed.`,
+    `The pipeline ${name} reads ${tables.map(({ text }) => text).join(', ')}, which seems to belong to another environment than the database ${database}. Nothing was changed.`,
     `If ${database} is another environment, edit the config and run this command again: ${edits.join(', ')}. ` +
       `If the pipeline is meant to read that table, give init --apply --name ${name} ${flags} --out unused.ts, and delete that file.`,
   );
@@ -56,5 +57,15 @@ async function mistakenTables(
   if (foreign.length === 0) return [];
   const { matches } = await server.survey(foreign.map((pattern) => pattern.inSchema(database).text));
   const unread = matches.filter((table) => !patterns.some((pattern) => pattern.matches(table)));
-  return foreign.filter((pattern) => unread.some((table) => pattern.inSchema(database).matches(table)));
+  const mistaken = foreign.filter((pattern) =>
+    unread.some((table) => pattern.inSchema(database).matches(table)),
+  );
+  if (mistaken.length > 0 || foreign.length < patterns.length) return mistaken;
+  // This database may not have been migrated yet.
+  const stores = await server.survey(
+    foreign.map(({ schema }) =>
+      formatTableName({ schema: ownDatabaseOf(schema ?? ''), name: 'strandline_starts' }),
+    ),
+  );
+  return stores.matches.length > 0 ? foreign : [];
 }

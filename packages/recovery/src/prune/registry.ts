@@ -89,6 +89,13 @@ export class PipelineRegistry {
     return [...servers, ...(await this.#pastIdentities(pipeline))];
   }
 
+  /** Whether `pastServers` has all of them, because the pipeline has had a history since its first start. */
+  async knowsAllServers(pipeline: string): Promise<boolean> {
+    const { history, lists } = this.#stores;
+    if (((await history?.state(pipeline)) ?? null) === null) return false;
+    return (await HistoryNotes.read(lists, pipeline)).origin !== undefined;
+  }
+
   /** The description that a pipeline has recorded of its tables and keys. Null if there is none, or this user cannot read it. */
   async keyMappingOf(pipeline: string): Promise<string | null> {
     try {

@@ -63,6 +63,7 @@ export async function openStream(
       after,
       log,
       parks,
+      isUnattended: !repairOnly,
       allowsIncomplete,
     };
     return new RepairStream({

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { advise, question, strandline, type IdListStore, type OutboxEvent } from '@strandline/core';
 import { PipelineError, type RepairPosition } from '@strandline/delivery';
 import { checksumOf } from '../history/entries.js';
-import { HistoryNotes } from '../history/notes.js';
+import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { inPages, Ledger, PagedList, type ListOf } from '../ledger/ledger.js';
 import { GAP, REPAIR, REPAIR_MARKS } from '../ledger/records.js';
 import { StartPlan } from './start-plan.js';
@@ -116,13 +116,20 @@ export class RepairPlan {
     }
   }
 
-  /** Leaves a doubt that `verify` reports until an operator accepts it. */
-  async noteDeletedRows(areLogged = true): Promise<void> {
+  /**
+   * Leaves a doubt that `verify` reports until an operator accepts it. Resolves with whether one has.
+   *
+   * @param example the id of such a row, if the repair has met it
+   */
+  async noteDeletedRows(example?: string): Promise<boolean> {
     const notes = await HistoryNotes.read(this.#lists, this.pipeline);
-    const earlier = notes.gaps.get(this.id)?.doubts.filter(({ code }) => code !== 'deleted-rows') ?? [];
-    const problem = `Missing rows were deleted before the repair could deliver them.${areLogged ? ' The log of the repair has their ids.' : ''}`;
-    const doubts = [...earlier, { code: 'deleted-rows' as const, problem }];
+    const { doubts: known = [], isAccepted = false } = notes.gaps.get(this.id) ?? {};
+    const { problem } = deletedRows(example);
+    if (example !== undefined && isAccepted && known.some((one) => one.problem === problem)) return true;
+    const earlier = known.filter(({ code }) => code !== 'deleted-rows');
+    const doubts = [...earlier, deletedRows(example)];
     await notes.setGap(this.id, { state: 'compared', plan: this.id, doubts, isAccepted: false });
+    return false;
   }
 
   /** The marks go first, because only the plan has a note by which it can be found. */
@@ -163,4 +170,12 @@ export function planLost({ log }: RepairPosition): Error {
       ],
     ),
   );
+}
+
+export function deletedRows(example?: string): Doubt {
+  const such = example === undefined ? '' : `, such as ${example},`;
+  return {
+    code: 'deleted-rows',
+    problem: `Missing rows${such} were deleted before the repair could deliver them.`,
+  };
 }

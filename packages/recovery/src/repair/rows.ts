@@ -1,5 +1,6 @@
 import {
   advise,
+  givingUp,
   isUndeliverable,
   strandline,
   warning,
@@ -9,6 +10,7 @@ import {
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
+  PipelineError,
   firstRows,
   isRetryable,
   referenceOf,
@@ -17,7 +19,7 @@ import {
   type CompleteOutbox,
   type RepairPosition,
 } from '@strandline/delivery';
-import { plannedRowChecksum, planLost, type RepairPlan } from './plan.js';
+import { deletedRows, plannedRowChecksum, planLost, type RepairPlan } from './plan.js';
 import type { ReusedIds } from './reused-ids.js';
 import { readStartPage } from './start-rows.js';
 import { eventsLost } from '../support/events-lost.js';
@@ -38,11 +40,16 @@ export interface RepairRows {
   readonly parks: boolean;
   /** Whether a start from a history passes over events whose rows are gone. */
   readonly allowsIncomplete: boolean;
+  /** No operator's command delivers the repair, so a deleted row stops it until that loss is accepted. */
+  readonly isUnattended?: boolean;
   readonly signal: AbortSignal;
   readonly log: Logger;
 }
 
-type PageRequest = Pick<RepairRows, 'plan' | 'reused' | 'outbox' | 'parks' | 'signal' | 'log'>;
+type PageRequest = Pick<
+  RepairRows,
+  'plan' | 'reused' | 'outbox' | 'parks' | 'isUnattended' | 'signal' | 'log'
+>;
 
 /** The remaining events of a repair. It waits for an unreachable database, and ends silently when the signal aborts. */
 export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly OutboxEvent[]> {
@@ -75,7 +82,16 @@ export async function readPage(at: RepairPosition, rows: PageRequest): ReturnTyp
     marks?.some((mark, index) => current[index] && plannedRowChecksum(current[index]) !== mark) === true;
   const reused = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
   const found = current.map((row) => (row !== null && reused?.has(row.id) === true ? null : row));
-  if (found.includes(null)) await plan.noteDeletedRows();
+  const gone = references[found.indexOf(null)]?.id;
+  if (gone !== undefined && !(await plan.noteDeletedRows(gone)) && rows.isUnattended === true)
+    throw new PipelineError(
+      'PIPELINE_LOG_DOUBT',
+      deletedRows(gone).problem,
+      givingUp(
+        advise`Restore them if you can, and stop the job that deletes rows. To continue without them, run ${strandline('verify', '--accept')}.`,
+        'the events of the deleted rows',
+      ),
+    );
   const events = found.flatMap((row, index) => deliverable(row, references[index]?.id ?? '', rows));
   return { events, rows: found.length };
 }

@@ -36,7 +36,7 @@ import { RecentRows } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck, wholeHistory } from './row-check.js';
-import { unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
+import { deletedAhead, unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
 
 const REPORTED_ROWS = 100;
 /** Milliseconds between the log lines of a long comparison. */
@@ -322,8 +322,10 @@ export class Comparison {
     const isAccepted = gap === null && gaps.every((open) => open.isAccepted);
     const unsure = isStrict && !hasGap ? (this.#check?.unsure ?? null) : null;
     const serverDoubt = unsure === null ? null : unsureRows(unsure);
+    const ahead = gap === null && !this.isUrgent ? await deletedAhead(context, log.offset) : null;
     const doubts = distinct([
       ...notes.openDoubts,
+      ...(ahead === null ? [] : [ahead]),
       ...(serverDoubt === null ? [] : [serverDoubt]),
       ...(isAccepted ? [] : ofGaps),
       ...(missing.unknown > 0 ? [CHANGED_IDS] : []),

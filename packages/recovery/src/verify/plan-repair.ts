@@ -198,7 +198,7 @@ class Planner {
     // A log that the repair has restarted begins after all of its rows.
     const mayOmitRows = rows > 0 && !this.#hasNewLog && (await recovery.isUnproven(inLog(before)));
     await noteGaps(this.#context, compared, at.plan, mayOmitRows ? { reaches: await outbox.logEnd() } : {});
-    if (lacksRows) await this.#plan.noteDeletedRows(false);
+    if (lacksRows) await this.#plan.noteDeletedRows();
     await parked.place(at, () => this.comparison.scan());
     await this.#plan.finish(rows);
   }

@@ -1,8 +1,11 @@
 import type { OffsetChange, OffsetSeed, Position } from '@strandline/core';
 import { PipelineError, repairOf } from '@strandline/delivery';
+import type { Doubt } from '../history/notes.js';
+import { rowsWithIds } from '../history/recorded-rows.js';
 import { planOf } from '../history/spans.js';
 import type { Timeline } from '../history/timeline.js';
-import { RepairPlan } from '../repair/plan.js';
+import { deletedRows, RepairPlan } from '../repair/plan.js';
+import { StartPlan } from '../repair/start-plan.js';
 import type { VerifyContext } from './context.js';
 
 /**
@@ -15,6 +18,23 @@ export async function* unfinishedRepair(
 ): AsyncGenerator<readonly string[]> {
   const at = repairOf(watermark);
   if (at !== null) yield* new RepairPlan(lists, pipeline, at.plan).remaining(at);
+}
+
+/** The doubt for a row that an unfinished repair has yet to deliver, and that is gone. The repair notes it only when it gets there. */
+export async function deletedAhead(context: VerifyContext, { watermark }: OffsetSeed): Promise<Doubt | null> {
+  const { lists, history, outbox, pipeline } = context;
+  const at = repairOf(watermark);
+  // The entries of `startFrom` need no rows.
+  if (at === null || (await StartPlan.load(lists, pipeline))?.note.plan === at.plan) return null;
+  for await (const ids of new RepairPlan(lists, pipeline, at.plan).remaining(at))
+    for await (const [rows, from] of rowsWithIds(outbox, ids)) {
+      const gone = ids.filter((_, index) => rows[index - from] === null);
+      // The offset lags behind the handler, and a delivered row may be deleted.
+      const recorded = await history.lookUp(pipeline, gone);
+      const lost = gone.find((id) => recorded.get(id)?.pending !== false);
+      if (lost !== undefined) return deletedRows(lost);
+    }
+  return null;
 }
 
 /**

@@ -151,7 +151,7 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
       const rows = numbers(202).map((id) => ({ id, mark: `m${id}` }));
       await plan.begin();
       const size = await plan.write(batches(rows.slice(0, 3), [], rows.slice(3)));
-      await plan.noteDeletedRows(false);
+      await plan.noteDeletedRows();
       await plan.finish(size);
       await plan.removeOthers();
       const at = { plan: 'p', row: 199, log: '1' };

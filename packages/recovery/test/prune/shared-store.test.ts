@@ -74,6 +74,13 @@ test('after a move, only the readers of this table on the former cluster are lef
   }));
   const relationOf = ({ system, table }: SourceIdentity): 'reads' | 'other' =>
     system === HERE.system && table === HERE.table ? 'reads' : 'other';
-  const register = { pastServers: () => Promise.resolve([OLD, HERE]) };
-  expect(await leftBehind({ relationOf }, register, found, 'mails')).toEqual(['billing']);
+  const left = (knowsAll: boolean): Promise<readonly string[]> => {
+    const register = {
+      pastServers: () => Promise.resolve([OLD, HERE]),
+      knowsAllServers: () => Promise.resolve(knowsAll),
+    };
+    return leftBehind({ relationOf }, register, found, 'mails');
+  };
+  expect(await left(true)).toEqual(['billing']);
+  expect(await left(false), 'without a record of all former servers').toEqual(['billing', 'shard']);
 });

@@ -63,9 +63,6 @@ export interface Facts {
   /** A failover has undone its deletion, and not the expiry of its entry. */
   mayBeForgotten(row: Row): boolean;
   readonly hasNeighbour: boolean;
-  /** The neighbour has stayed on a cluster that neither the pipeline's history nor its replaced offset names. */
-  readonly hasForgottenNeighbour: boolean;
-  readonly isInRepair: boolean;
 }
 
 /**
@@ -95,8 +92,6 @@ export class Oracle {
   readonly #acceptedByOperator = new Set<Row>();
   /** Rows that a pipeline has ever handled or stored, whatever a restore has made of that. */
   readonly #read = new Set<string>();
-  /** The rows that the table had while a repair ran. */
-  readonly #metByRepair = new Set<Row>();
   /** The command that has reported each row as safe. */
   readonly #vouchedBy = new Map<Row, string>();
 
@@ -192,16 +187,6 @@ export class Oracle {
         this.excuses.set(row, 'accepted');
         continue;
       }
-      if (
-        accepts(
-          'deletedDuringRepair',
-          this.#facts.isInRepair &&
-            this.#metByRepair.has(row) &&
-            !this.#facts.isInTable(row) &&
-            this.excuses.has(row),
-        )
-      )
-        continue;
       if (!this.#facts.isComing(row))
         this.broken(
           `${command} reports success over a gap${this.#kindOf(row)}`,
@@ -224,7 +209,6 @@ export class Oracle {
 
   /** A repair cannot deliver a deleted row, or tell one from before the history. It must then not claim success. */
   repairing(): void {
-    this.#noteTable();
     for (const row of [...this.#unsettled(), ...this.#unrepeated()]) {
       const isOutOfReach = !this.#facts.isInTable(row) || row.n < this.unrecordedBelow;
       const excuse = isOutOfReach || this.#facts.isDisguised(row) ? 'declared' : undefined;
@@ -234,14 +218,12 @@ export class Oracle {
 
   /** An automatic repair may pass over no row, except those that `verify` cannot see either. */
   repairingAutomatically(): void {
-    this.#noteTable();
     for (const row of this.#unsettled())
       if (this.#isTraceless(row, allowFor)) this.excuses.set(row, 'accepted');
   }
 
   /** A repair has moved the offset past these rows, so the log will not deliver them. */
   leftToRepair(rows: readonly Row[]): void {
-    this.#noteTable();
     for (const row of rows) if (this.#isDeletedWithoutTrace(row, allowFor)) this.traceless.add(row);
     for (const row of this.#unsettled())
       if (rows.includes(row) && this.traceless.has(row) && this.#facts.letterOf(row) === null)
@@ -253,8 +235,7 @@ export class Oracle {
     const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);
     const isAwaited =
       this.#facts.hasNeighbour && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row);
-    if (isAwaited && !exempt('forgottenNeighbour', this.#facts.hasForgottenNeighbour))
-      this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
+    if (isAwaited) this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
     if (hasRead(PIPELINE) || this.#facts.letterOf(row) !== null || !this.#isJudged(row, exempt)) return;
     this.broken('prune deletes an unread row', nameOf(row));
   }
@@ -279,10 +260,6 @@ export class Oracle {
   /** Without the rows that a failover has discarded. */
   effectsOf(key: string): Effect[] {
     return this.#facts.effects.filter(({ row }) => row.key === key && this.owed.includes(row));
-  }
-
-  #noteTable(): void {
-    for (const row of this.owed) if (this.#facts.isInTable(row)) this.#metByRepair.add(row);
   }
 
   #unsettled(): Row[] {

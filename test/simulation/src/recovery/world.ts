@@ -389,18 +389,6 @@ export class World implements Facts {
     return this.scenario.setup.neighbour;
   }
 
-  get hasForgottenNeighbour(): boolean {
-    const neighbour = this.neighbourOffsets.saved(NEIGHBOUR)?.identity;
-    const spans = this.store.history.spans(PIPELINE);
-    // A history remembers the former servers of a system.
-    const field =
-      spans.length === 0 && neighbour?.['system'] !== String(this.database.system) ? 'server' : 'system';
-    const known = [this.database, this.offsets.replaced(PIPELINE), ...spans];
-    const isKnown = (one: (typeof known)[number]): boolean =>
-      ['system', field].every((name) => one?.identity[name] === neighbour?.[name]);
-    return neighbour !== undefined && !known.some(isKnown);
-  }
-
   async #run(): Promise<void> {
     const { setup, commits, faults, commands } = this.scenario;
     const old = Array.from({ length: setup.oldRows }, (): PlannedRow => ({ key: 'a', fate: 'ok' }));
