@@ -196,9 +196,9 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a new log omits a row with an old id, after an operator has skipped another'],
   },
   undeletedRow: {
-    page: 'docs/reference/rare-faults.md',
+    page: 'docs/guides/verify.md',
     sentence:
-      "If the history is in another database and the row's entry has expired, the row counts as missing: it can stop a start, and a repair delivers it again.",
+      'If the SQL store is on another server, a failover can bring back a deleted row whose event has expired from the history.',
     neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
   outdatedAnswer: {
@@ -273,8 +273,7 @@ export const EXEMPTIONS = {
   },
   unacceptedReformat: {
     page: 'docs/runbooks/schema-change.md',
-    sentence:
-      'Any other row looks like a new one with a reused id: its key cannot be rebuilt, and a repair stops to ask.',
+    sentence: 'Until you accept the new texts, keys cannot be rebuilt, and a repair stops to ask.',
     neededBy: ['recovery', 'a confirmed repair took restored texts for new rows, and their entries expired'],
   },
   unreplayableRange: {

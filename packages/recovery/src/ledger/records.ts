@@ -175,6 +175,8 @@ const rowCounts = z.object({
   /** The recorded rows that are gone for any reason but erasure, and the rows whose absence pruning does not explain. */
   gone: number,
   deleted: number,
+  /** The first kept row. Since 0.8.0. */
+  oldest: text.optional(),
   /** The first kept row whose id can be reused, and whether any such row has the whole fingerprint of its record. Since 0.8.0. */
   firstKept: text.optional(),
   hasIdentical: z.boolean().optional(),

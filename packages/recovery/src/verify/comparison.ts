@@ -494,7 +494,7 @@ export class Comparison {
       found.undeliverable += rows.filter(({ undeliverable }) => undeliverable !== null).length;
       found.missingRows.push(...rows.slice(0, REPORTED_ROWS - found.missingRows.length));
       found.changed += rows.filter(({ changed }) => changed).length;
-      await late.check(rows);
+      await late.check(rows, this.#check?.counts.oldest);
       if (rows.length > 0) await onMissing?.(rows);
     }
     return found;

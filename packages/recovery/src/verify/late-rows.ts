@@ -48,6 +48,7 @@ export class LateRows {
   readonly #isPassed: IsPassed;
   /** An owner without a history may have delivered a pending event, and newer ones. */
   readonly #hasUnrecorded: boolean;
+  readonly #hasForgotten: boolean;
 
   /** @param hasGap whether the log has a gap after the saved offset. The rows of that gap follow all recorded events. */
   constructor(
@@ -61,14 +62,16 @@ export class LateRows {
     this.#hasUnrecorded = [...(timeline?.notes.gaps.values() ?? [])].some(
       ({ state }) => state === 'unrecorded',
     );
+    this.#hasForgotten = timeline?.notes.hasDeletedRows === true;
     this.#context = context;
     // If there is no gap at all, the missing rows have bypassed the log at an unknown time, so any span may be newer.
     const spans = gaps.flatMap(({ span, isCovered }) => (isCovered ? [] : span));
     this.#firstSpan = Math.min(...spans, hasGap || gaps.length > 0 ? Infinity : 0);
   }
 
-  async check(rows: readonly MissingRow[]): Promise<void> {
-    this.example ??= await this.#skipped(rows);
+  /** @param oldest the id of the oldest recorded row that the table still has */
+  async check(rows: readonly MissingRow[], oldest: string | undefined): Promise<void> {
+    this.example ??= (await this.#skipped(rows)) ?? (await this.#returned(rows, oldest));
     for (const { id, key } of rows) {
       if (this.example !== null || this.#firstSpan === Infinity) return;
       if (key === null || this.#checked.has(key)) continue;
@@ -96,6 +99,21 @@ export class LateRows {
       if (key === null || !pending || !this.#isPassed(entries)) continue;
       const [newest] = await history.newest(pipeline, key, 1);
       if (newest?.id !== id || this.#hasUnrecorded) return id;
+    }
+    return null;
+  }
+
+  /**
+   * Finds a row whose deletion a failover may have undone. The history forgets the id of an expired event once its row is gone, so the
+   * row looks undelivered when it returns. Old rows are deleted first, so it then sorts before the recorded ones.
+   */
+  async #returned(rows: readonly MissingRow[], oldest: string | undefined): Promise<string | null> {
+    if (!this.#hasForgotten || oldest === undefined) return null;
+    const ids = rows.flatMap(({ id, key }) => (key === null ? [] : id));
+    for (const { ranks } of await this.#context.outbox.orderValues([oldest, ...ids])) {
+      const limit = ranks.get(oldest);
+      const id = ids.find((one) => limit !== undefined && (ranks.get(one) ?? limit) < limit);
+      if (id !== undefined) return id;
     }
     return null;
   }

@@ -198,13 +198,13 @@ export class RowCheck {
   /** Compares the sampled rows of the baseline, and returns whether any differs. */
   async checkSample(records: readonly RememberedId[]): Promise<boolean> {
     // They were never delivered, and so do not show that the outbox keeps delivered rows.
-    const { kept } = this.counts;
+    const { kept, oldest } = this.counts;
     for await (const [rows, from] of rowsWithIds(
       this.#context.outbox,
       records.map(({ id }) => id),
     ))
       await this.#fitting(records.slice(from, from + rows.length), rows);
-    this.counts.kept = kept;
+    this.counts = { ...this.counts, kept, oldest };
     return records.some(({ id }) => this.reused.has(id));
   }
 
@@ -362,6 +362,7 @@ export class RowCheck {
 
   #keep(row: OutboxEvent, isCertain: boolean): void {
     this.counts.kept += 1;
+    this.counts.oldest ??= row.id;
     // A repair could not deliver an undeliverable row either.
     if (!isReusableId(row.id) || isUndeliverable(row)) return;
     this.counts.firstKept ??= row.id;

@@ -1,7 +1,7 @@
+import { overlay } from '@strandline/delivery';
 import { expect, test } from 'vitest';
 import { position } from '../../../delivery/test/helpers/fixtures.js';
 import { IDENTITY } from '../../../delivery/test/helpers/scripted-log.js';
-import { HistoryNotes, listsOf } from '../../src/history/notes.js';
 import { acceptChanged } from '../../src/verify/changed-rows.js';
 import { refuteLog } from '../../src/verify/change-of-server.js';
 import type { Compared } from '../../src/verify/comparison.js';
@@ -28,9 +28,7 @@ const EXPIRED = [...RUNS, historyExpires];
 const LOSES_3 = [commits('c'), logIsGoneThrough(3)];
 const LATE = 'after newer events';
 const CHANGED = { doubts: ['reused-ids'], risks: ['before earlier ones', 'differ from their records (1)'] };
-const changesKeys: Act = async ({ config }) => {
-  await (await HistoryNotes.read(listsOf(config), config.name)).setKeysChanged();
-};
+const changesKeys: Act = async (stage) => (await stage.notes()).setKeysChanged();
 
 interface Expected {
   readonly missing?: string;
@@ -177,6 +175,24 @@ test.each<[string, readonly Act[]]>([
   const after = await compared(context);
   expect(after.report.missingRows.map(({ id }) => id)).toEqual(['3', '4']);
   expect(await whyUnsafe(context, { ...after, orderProblem: null })).toBeNull();
+});
+
+test.each<[string, readonly string[], readonly Act[]]>([
+  ['rows of the gap', [], []],
+  ['a forgotten row that has come back', [LATE], [bypassesLog('a', 0)]],
+])('where expired rows get deleted, a repair of %s has the risks %j', async (_, risks, returns) => {
+  const forgets: Act = async (stage) => (await stage.notes()).setDeletedRows();
+  const context = await contextAfter([...LOSES_LOG, forgets, ...returns]);
+  const outbox = overlay(context.outbox, {
+    orderValues: (ids) => {
+      const ranks = new Map(ids.map((id) => [id, BigInt(id)]));
+      return Promise.resolve([
+        { table: 'outbox', columns: [], counter: null, rows: new Map(), rankedBy: 'id', ranks },
+      ]);
+    },
+  });
+  const { report } = await compared({ ...context, outbox });
+  expect(report.risks).toEqual(risks.map((risk): unknown => expect.stringContaining(risk)));
 });
 
 test('after a gap, a row counts as reformatted only once it is accepted as the recorded event', async () => {

@@ -60,8 +60,6 @@ export interface Facts {
   showsDeletions(): boolean;
   /** It has the id of a row whose content is not recorded. A repair then leaves it out, and must not claim success. */
   isDisguised(row: Row): boolean;
-  /** A failover has undone its deletion, and not the expiry of its entry. */
-  mayBeForgotten(row: Row): boolean;
   readonly hasNeighbour: boolean;
 }
 
@@ -251,7 +249,7 @@ export class Oracle {
       if (last === undefined || newest === undefined || last.row === newest || this.excuses.has(newest))
         continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
-      if (exempt('undeletedRow', this.#facts.mayBeForgotten(last.row))) continue;
+
       if (!exempt('confirmedRepair', last.isReviewed))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }

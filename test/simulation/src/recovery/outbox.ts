@@ -42,7 +42,7 @@ export function outboxReader(world: World): OutboxReader {
         }),
       ),
     existing: (ids) => Promise.resolve(ids.filter((id) => database.contents.table.has(id))),
-    ...(scenario.setup.checks && { orderValues: (ids) => Promise.resolve([orderValues(world, ids)]) }),
+    orderValues: (ids) => Promise.resolve([orderValues(world, ids)]),
     ...(scenario.setup.horizon !== undefined && horizonQueries(world, () => sortedIds(world))),
     async *scan(rows) {
       const ids = await Promise.resolve(rows === 'filtered-out' ? [] : sortedIds(world));

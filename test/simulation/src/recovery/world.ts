@@ -371,6 +371,7 @@ export class World implements Facts {
     );
   }
 
+  /** A failover has undone its deletion, and not the expiry of its entry. */
   mayBeForgotten(row: Row): boolean {
     const { expires, sharedStore } = this.scenario.setup;
     return expires && !sharedStore && this.faults.undeleted.has(row);
