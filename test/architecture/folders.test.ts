@@ -49,7 +49,7 @@ const LAYERS: Readonly<Record<string, string>> = {
   'packages/postgres/src': `* setup ${DATABASE}`,
 
   'packages/recovery/src':
-    '* erase first-start start-from key-replay verify replay coverage repair prune history ledger support',
+    '* erase first-start start-from key-replay verify replay reuse coverage repair prune history ledger support',
   'packages/recovery/src/replay': '* inbox work handover holds reading report request',
 
   'packages/source-kit/src': 'setup diagnose stream snapshot prune table mapping options *',

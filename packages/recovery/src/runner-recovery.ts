@@ -42,6 +42,7 @@ import { RepairPlan } from './repair/plan.js';
 import { Baseline } from './repair/baseline.js';
 import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
+import { ReuseCheck } from './reuse/reuse-check.js';
 import { warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
 import { isUnproven } from './verify/change-of-server.js';
@@ -172,12 +173,29 @@ export class OwnerRecovery implements RunnerRecovery {
     const history = await openHistory(config, stream, earlier);
     this.#history = history;
     if (history === null) return null;
+    const [{ owned, notes }, lists] = [history, this.#lists];
+    let recorder: HistoryRecorder | undefined;
+    const ids =
+      lists &&
+      config.history &&
+      new ReuseCheck({
+        pipeline: config.name,
+        history: config.history,
+        config,
+        lists,
+        notes,
+        stream,
+        seen: owned.ids,
+        spans: () => owned.spans,
+        unwritten: (wanted) => recorder?.unwritten(wanted) ?? [],
+      });
     return {
       historyMark: history.historyMark,
       rebuilt: this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b)),
       erased: await new Erasures(config, stream.identity).forOwner(),
       noteLate: history.owned.late?.addKeysOf,
-      recorderFor: (context) => new HistoryRecorder(context, history),
+      ids,
+      recorderFor: (context) => (recorder = new HistoryRecorder(context, history)),
     };
   }
 

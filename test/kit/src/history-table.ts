@@ -92,8 +92,9 @@ export class HistoryTable {
     const recorded = { pending, needsRow, spans: found.map(({ segment }) => segment.span) };
     if (!withEntries) return recorded;
     const entries = found.map(
-      ({ segment: { span }, entry: { key, position, transaction, checksum, filtered } }) => ({
+      ({ segment: { span }, entry: { key, position, table, transaction, checksum, filtered } }) => ({
         span,
+        table,
         key,
         position,
         transaction,

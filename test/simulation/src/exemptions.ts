@@ -19,6 +19,11 @@ export const EXEMPTIONS = {
       'An event that was being parked, or handled from the dead-letter table, at the time of a crash can be delivered again.',
     neededBy: ['delivery', 'a process is killed before it can record a handled dead letter'],
   },
+  unrecordedInsert: {
+    page: 'docs/guides/verify.md',
+    sentence: 'An id is not known to be used if both the log and the history have lost its event.',
+    neededBy: ['recovery', 0],
+  },
   placeOfRepair: {
     page: 'docs/reference/replays.md',
     sentence:

@@ -22,8 +22,9 @@ const MERELY_READS: Readonly<Record<string, (flags: Flags) => boolean>> = {
   'offsets show': always,
   'offsets list': always,
   'offsets export': always,
-  verify: ({ repair, failover, accept, acceptChanged, acceptReformatted }) =>
-    (repair ?? failover ?? accept ?? acceptChanged ?? acceptReformatted) === undefined,
+  verify: ({ repair, failover, accept, acceptChanged, acceptReformatted, acceptReused, acceptMoved }) =>
+    (repair ?? failover ?? accept ?? acceptChanged ?? acceptReformatted ?? acceptReused ?? acceptMoved) ===
+    undefined,
   migrate: ({ apply }) => apply === undefined,
   setup: ({ sql }) => sql === true,
   rebuild: isDryRun,

@@ -34,6 +34,7 @@ export function firstReaderOf(event: OutboxEvent): OutboxEvent | undefined {
 abstract class EventCopy extends LazyEvent {
   readonly key: string;
   override readonly columns: OutboxEvent['columns'];
+  declare readonly reuse?: string;
   readonly #source: OutboxEvent;
 
   constructor(source: OutboxEvent) {
@@ -41,6 +42,7 @@ abstract class EventCopy extends LazyEvent {
     this.key = source.key;
     this.columns = source.columns === NO_COLUMNS ? NO_COLUMNS : { ...source.columns };
     this.#source = source;
+    if (source.reuse !== undefined) this.reuse = source.reuse;
   }
 
   static sourceOf(event: OutboxEvent): OutboxEvent | undefined {

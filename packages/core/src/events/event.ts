@@ -29,6 +29,11 @@ export interface OutboxEvent {
   /** The outbox row's id, as text. It is the same on every redelivery, so handlers can deduplicate on it. */
   readonly id: string;
   /**
+   * Present only if an earlier event of the table has had this id, and an operator has accepted that. It tells the two apart, is
+   * the same on every redelivery, and ends the idempotency key.
+   */
+  readonly reuse?: string;
+  /**
    * The business key that orders events, as one canonical string: the server's own text of the column, so a
    * bigint key is the same string in the snapshot and in the stream. A key of several columns is the JSON
    * array of their texts.

@@ -128,7 +128,8 @@ export class LookAhead {
   }
 
   async #read(search: Search): Promise<void> {
-    const { config, stream, log, erased } = this.#context;
+    const { config, stream, log, erased, ids } = this.#context;
+    const hasNewId = ids?.lookAhead();
     const { signal } = search.abort;
     const from = { after: this.#parts.catchUp.position, identity: stream.identity };
     const reader = await config.source.reader({ pipeline: config.name, from, signal, log });
@@ -138,8 +139,12 @@ export class LookAhead {
       signal.throwIfAborted();
       for await (const { events } of reader.read({ undeliverable: 'include' })) {
         const left = erased?.mayBeAmong(events) === true ? await erased.among(events) : undefined;
-        if (!events.every((event) => left?.has(event) === true || this.#consider(search, parkable(event))))
-          return;
+        for (const event of events) {
+          if (left?.has(event) === true) continue;
+          // Only admission can tell whether the id is reused.
+          if (hasNewId?.(event) === false && this.isPending(event)) return;
+          if (!this.#consider(search, parkable(event))) return;
+        }
       }
     } finally {
       signal.removeEventListener('abort', close);

@@ -16,15 +16,17 @@ const BARE_UUID = /^(?:0x|\\x)?[\da-f]{12}[1-8][\da-f]{3}[89ab][\da-f]{15}$/i;
 
 /**
  * Identifies an event of a pipeline. It includes the table, because the ids start over if the pipeline is given another
- * outbox. Two databases count from 1 as well, so it includes the environment unless the id is a UUID.
+ * outbox. Two databases count from 1 as well, so it includes the environment unless the id is a UUID. An event
+ * that has reused an id has its `reuse` after a colon.
  *
  * @param keyPart as in `HandlerEnvironment`
  */
 export function idempotencyKey(
   pipeline: string,
-  { table, id }: Pick<OutboxEvent, 'table' | 'id'>,
+  { table, id, reuse }: Pick<OutboxEvent, 'table' | 'id' | 'reuse'>,
   keyPart: string | null = null,
 ): string {
+  if (reuse !== undefined) return `${idempotencyKey(pipeline, { table, id }, keyPart)}:${reuse}`;
   const environment = keyPart === null || isUuid(table, id) ? '' : `${keyPart}/`;
   const name = `${environment}${table}/${id}`;
   // With a slash in the table or id, two different pairs could produce the same name.

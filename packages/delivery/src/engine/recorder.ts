@@ -1,7 +1,7 @@
 import type { OutboxEvent, Position } from '@strandline/core';
 import type { CommitPrerequisite } from './committer.js';
 import type { AnyHandler } from './handlers.js';
-import type { Erased, SessionContext } from './session-context.js';
+import type { Erased, IdCheck, SessionContext } from './session-context.js';
 
 /** The claimed event history, as a session sees it. `recovery` implements these interfaces. */
 export interface Recording {
@@ -12,6 +12,7 @@ export interface Recording {
   /** Undefined unless something was erased before the claim. */
   readonly erased: Erased | undefined;
   /** Only with an outbox table. */
+  readonly ids?: IdCheck | undefined;
   readonly noteLate?: SessionContext['noteLate'];
   recorderFor(context: SessionContext): Recorder;
 }

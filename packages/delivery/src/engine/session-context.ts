@@ -22,6 +22,7 @@ import { CallQueue } from './call-queue.js';
 import { Destination } from './destination.js';
 import { GroupGate } from './group-gate.js';
 import { handlerScope, type HandlerScope } from './handler-context.js';
+import type { AnyHandler, NOT_CALLED } from './handlers.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { SessionWitnesses } from './witnesses.js';
 import { SharedWindow } from './shared-window.js';
@@ -44,6 +45,21 @@ export interface Erased {
   mayBeAmong(events: readonly OutboxEvent[]): boolean;
   /** Those of the events that were erased. Their entries count as erased from then on. Errors are those of the SQL store. */
   among(events: readonly OutboxEvent[]): Promise<ReadonlySet<OutboxEvent>>;
+}
+
+/** `moved`: the row has only moved to another partition, and is no event. A function gives the error with which to stop before it. */
+export type IdVerdict = 'moved' | (() => Promise<Error>);
+
+/** Finds the events whose id another insert has had. `recovery` implements this. */
+export interface IdCheck {
+  /** Must be told of each batch that is read. False, without a query, if the batch needs no `check`. */
+  mayBeReused(events: readonly OutboxEvent[]): boolean;
+  /** Gives the events of the latest batch their `reuse`, and returns those that must not be delivered. Errors are those of the SQL store. */
+  check(): Promise<ReadonlyMap<OutboxEvent, IdVerdict>>;
+  /** Undefined if the events of a call have their `reuse`. Otherwise it looks that up, and the call is put back. */
+  prepare(input: Parameters<AnyHandler>[0]): Promise<typeof NOT_CALLED> | undefined;
+  /** For a reader beyond the window: a test that must be given each event, and is true if its id is certainly new. */
+  lookAhead(): (event: OutboxEvent) => boolean;
 }
 
 export interface SharedLimits {
@@ -102,6 +118,8 @@ export class SessionContext {
   readonly shared: SharedLimits | undefined;
   readonly expectsFailure: ContextOptions['expectsFailure'];
   readonly erased: Erased | undefined;
+  /** Set before the session reads. */
+  ids: IdCheck | undefined;
   readonly noteLate: ContextOptions['noteLate'];
   /** Set if the handler is an inbox whose events share transactions. */
   readonly sharing: Sharing | null;

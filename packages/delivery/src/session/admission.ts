@@ -17,7 +17,7 @@ import { parkable } from '../support/undeliverable.js';
 import { emit } from '../telemetry/channels.js';
 import type { DeadLetterQueue } from '../dead-letters/dead-letter-queue.js';
 import type { ProgressReading, Committer } from '../engine/committer.js';
-import type { SessionContext } from '../engine/session-context.js';
+import type { IdVerdict, SessionContext } from '../engine/session-context.js';
 import type { Recorder } from '../engine/recorder.js';
 import type { AlreadySettled } from './already-settled.js';
 import type { Backpressure } from './backpressure.js';
@@ -78,15 +78,19 @@ export class Admission {
   async read(): Promise<void> {
     // Not `for await`: leaving that loop would end the stream, which must stay open until the last confirmation.
     const batches = this.#context.stream.read({ undeliverable: 'include' })[Symbol.asyncIterator]();
+    const { erased: erasures, ids } = this.#context;
     let sinceYield = 0;
     while (!this.#backpressure.isStopped()) {
       const next = await batches.next();
       const events = next.done === true ? [] : next.value.events;
       const erased =
-        this.#context.erased?.mayBeAmong(events) === true ? await this.#erasedAmong(events) : undefined;
+        erasures?.mayBeAmong(events) === true
+          ? await this.#ask(erasures.among.bind(erasures, events))
+          : undefined;
+      const reused = ids?.mayBeReused(events) === true ? await this.#ask(ids.check.bind(ids)) : undefined;
       this.#deadLetters?.probes.beforeAdmission();
       if (next.done === true || this.#backpressure.isStopped()) return;
-      await this.#admit(next.value, erased);
+      await this.#admit(next.value, erased, reused);
       if (this.#recorder?.isFull === true) await this.#waitForHistory(this.#recorder);
       sinceYield += events.length;
       if (sinceYield < YIELD_EVERY) continue;
@@ -107,11 +111,11 @@ export class Admission {
   }
 
   /** Waits while the SQL store is unreachable. Undefined if the session ends first. */
-  async #erasedAmong(events: readonly OutboxEvent[]): Promise<ReadonlySet<OutboxEvent> | undefined> {
+  async #ask<T>(query: () => Promise<T>): Promise<T | undefined> {
     try {
       while (!this.#backpressure.isStopped()) {
         try {
-          return await this.#context.erased?.among(events);
+          return await query();
         } catch (error) {
           if (!isRetryable(error)) throw error;
           this.#backpressure.publish('offsets');
@@ -128,7 +132,11 @@ export class Admission {
     return this.#earlier.passed ? 'new' : this.#earlier.lookUp(event.position);
   }
 
-  async #admit({ events, passed }: SourceBatch, erased: ReadonlySet<OutboxEvent> | undefined): Promise<void> {
+  async #admit(
+    { events, passed }: SourceBatch,
+    erased: ReadonlySet<OutboxEvent> | undefined,
+    reused: ReadonlyMap<OutboxEvent, IdVerdict> | undefined,
+  ): Promise<void> {
     const { config, executor, counters, labels, signals } = this.#context;
     const catchUp = this.#deadLetters?.catchUp;
     let duplicates = 0;
@@ -140,6 +148,8 @@ export class Admission {
       catchUp?.reached(event);
       let known = this.#lookUp(event);
       const isErased = erased?.has(read) === true;
+      const verdict = reused?.get(read);
+      if (verdict === 'moved' && known === 'new') known = 'settled';
       let isFiltered = false;
       if (known === 'new') {
         if (!parks && !isErased && isUndeliverable(event)) {
@@ -147,6 +157,10 @@ export class Admission {
           throw stoppedAt(event, config);
         }
         isFiltered = isErased || config.filter?.rejects(event) === true;
+        if (!isFiltered && typeof verdict === 'function') {
+          signals.dispatch();
+          throw await verdict();
+        }
         // With groups no limit on ready keys interrupts a long batch, so this lets fast handlers keep up with it.
         if (config.groups !== undefined && index > 0 && index % YIELD_EVERY === 0) {
           signals.dispatch();
@@ -174,7 +188,7 @@ export class Admission {
         if (known === 'settled') {
           executor.progress.pass(event.position);
           // Unless it is parked, an undeliverable event is settled only by an operator's skip, and is never delivered.
-          if (parks || !isUndeliverable(event))
+          if ((parks || !isUndeliverable(event)) && verdict !== 'moved')
             this.#recorder?.add(event, isErased || config.filter?.rejects(event) === true, isErased);
         }
         duplicates += 1;

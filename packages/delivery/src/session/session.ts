@@ -16,7 +16,7 @@ import { Dispatcher } from '../engine/dispatcher.js';
 import { HaltedKeys } from '../engine/halted-keys.js';
 import { refusingUndeliverable, type AnyHandler } from '../engine/handlers.js';
 import type { OnExhausted } from '../engine/outcomes.js';
-import { SessionContext, type ContextOptions } from '../engine/session-context.js';
+import { SessionContext, type ContextOptions, type IdCheck } from '../engine/session-context.js';
 import type { Recorder, Recording } from '../engine/recorder.js';
 import type { Counters } from '../telemetry/counters.js';
 import { Admission } from './admission.js';
@@ -75,7 +75,7 @@ export class Session implements SessionView {
   /** Where both stores would resume. */
   confirmed: Position;
   readonly #checkpointer: Checkpointer | null;
-  readonly #scope: SessionContext['scope'];
+  readonly #context: SessionContext;
 
   constructor({ claimed, recording, checkpoint, controls, failWith, ...options }: SessionOptions) {
     const { background, onReplayHold } = options;
@@ -93,7 +93,8 @@ export class Session implements SessionView {
         },
       },
     );
-    this.#scope = context.scope;
+    this.#context = context;
+    context.ids = recording?.ids;
     this.stream = context.stream;
     this.confirmed = context.stream.offset.watermark;
     this.executor = context.executor;
@@ -136,9 +137,13 @@ export class Session implements SessionView {
       } else if (this.deadLetters === null) this.halted.halt(strand, error);
       else this.deadLetters.exhausted(strand, error);
     };
+    const guarded = rebuilt?.guard(handle as AnyHandler) ?? (handle as AnyHandler);
     this.dispatcher = new Dispatcher(
       context,
-      behindLeftCalls(context.scope.eventsOf, rebuilt?.guard(handle as AnyHandler) ?? (handle as AnyHandler)),
+      behindLeftCalls(
+        context.scope.eventsOf,
+        (input, ctx) => context.ids?.prepare(input) ?? guarded(input, ctx),
+      ),
       exhausted,
       deadLetters?.crashes.mayCall,
     );
@@ -153,9 +158,11 @@ export class Session implements SessionView {
   /**
    * Reads and admits until the session ends, then drains. Rejects with the error that ended it.
    * @param environment required if the config has one
+   * @param ids a replay's check, since it has no recording
    */
-  run(environment?: HandlerEnvironment): Promise<void> {
-    this.#scope.environment = environment;
+  run(environment?: HandlerEnvironment, ids?: IdCheck): Promise<void> {
+    this.#context.scope.environment = environment;
+    this.#context.ids ??= ids;
     return this.shutdown.after(() => {
       this.committer.start();
       this.deadLetters?.start();

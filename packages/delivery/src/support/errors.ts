@@ -109,6 +109,11 @@ export type PipelineErrorCode =
   /** A record in `strandline_id_lists` is damaged, or is from a newer release. Run that release, or restore the record from a backup. */
   | 'HISTORY_CORRUPT'
   /**
+   * A row has the id of an earlier event, as after `TRUNCATE`. Run `strandline verify --accept-reused` to deliver such rows under new
+   * idempotency keys, or follow the message for a moved row or a development database.
+   */
+  | 'HISTORY_IDS_REUSED'
+  /**
    * The range lacks events, has some that the route refuses, or would not restore what `onReplayStart` clears. Repair the gap, correct
    * the route, choose another range, or use `strandline rebuild`, as the message says.
    */

@@ -7,6 +7,7 @@ import {
   type Remedy,
   type StrandlineError,
 } from '@strandline/core';
+import { problemOf } from '@strandline/delivery';
 import { acceptingChanged, type Doubt, type RepairReport, type VerifyReport } from '@strandline/recovery';
 
 const REPAIR = strandline('verify', '--repair');
@@ -59,6 +60,25 @@ function forChanged({ changed }: VerifyReport, repair: Remedy): Remedy {
   if (changed === undefined) return repair;
   const other = advise`A repair delivers the changed rows as new events. If they are the recorded events, ${acceptingChanged(changed)}`;
   return joined([repair, other], '\n');
+}
+
+/**
+ * Adds the stops at reused ids that no operator has answered. A comparison takes such a row for the earlier event.
+ *
+ * @param report has its advice already
+ */
+export function withReuses<Report extends VerifyReport | RepairReport>(
+  report: Report,
+  stops: readonly StrandlineError[],
+  pipeline: string,
+): Report {
+  const [first] = stops;
+  if (first === undefined) return report;
+  const added = stops.map((stop): Doubt => ({ code: 'reused-ids', problem: problemOf(stop) }));
+  const known = new Set(report.doubts.map(({ problem }) => problem));
+  const doubts = [...report.doubts, ...added.filter(({ problem }) => !known.has(problem))];
+  if (report.verdict === 'missing') return { ...report, doubts };
+  return { ...report, doubts, verdict: 'unknown', ...pasteable(remedyOf(first), pipeline) };
 }
 
 function forDoubts(doubts: readonly Doubt[]): Remedy | null {

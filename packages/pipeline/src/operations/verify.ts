@@ -22,6 +22,7 @@ import {
 import {
   acceptChanged,
   acceptReformatted,
+  answerReuses,
   asGap,
   CHANGED_IDS,
   Comparison,
@@ -31,6 +32,7 @@ import {
   LogDoubts,
   OnGap,
   openContext,
+  openReuses,
   planRepair,
   refuteLog,
   setRemedy,
@@ -56,7 +58,7 @@ import {
   uncomparedReport,
   withLogDoubts,
 } from './verify-doubts.js';
-import { withAdvice, withPasteable, withRepairAdvice } from './verify-advice.js';
+import { withAdvice, withPasteable, withRepairAdvice, withReuses } from './verify-advice.js';
 
 /** Milliseconds. */
 const REPORTS_EXPIRE_WITHIN = 15_000;
@@ -81,9 +83,14 @@ export class VerifyOperations {
     this.#config = { ...config, offsets: context.offsets };
   }
 
-  async verify(options: VerifyOptions): Promise<VerifyReport> {
+  async verify({ acceptReused, ...options }: VerifyOptions): Promise<VerifyReport> {
     const signal = this.#signalOf(options.signal);
     const doubts = new LogDoubts(this.#config);
+    if (acceptReused !== undefined)
+      await this.#with('read', signal, doubts, async ({ lists, pipeline }) => {
+        await this.#context.identity.check();
+        await answerReuses(lists, pipeline, acceptReused);
+      });
     const accept = options.accept === true;
     if (accept) await findStartDoubts(this.#config, doubts, { signal, log: SILENT_LOG });
     const compared = await this.#compare(options, doubts).catch(async (error: unknown) => {
@@ -97,7 +104,8 @@ export class VerifyOperations {
     if (accept) await this.#accept(doubts, open);
     const known = withLogDoubts(compared, open.map(asDoubt), accept);
     const report = withDoubt(known, (await this.#config.environment?.look())?.doubt ?? null);
-    return withAdvice(report, await refusalAt(report, this.#config, signal), this.#context.name);
+    const advised = withAdvice(report, await refusalAt(report, this.#config, signal), this.#context.name);
+    return withReuses(advised, await openReuses(this.#config), this.#context.name);
   }
 
   async #accept(doubts: LogDoubts, open: readonly LogDoubt[]): Promise<void> {
@@ -136,10 +144,9 @@ export class VerifyOperations {
   }
 
   async repair({ failover = false, ...options }: RepairOptions): Promise<RepairReport> {
-    return withRepairAdvice(
-      await (failover ? this.#failOver(options) : this.#repair(options)),
-      this.#context.name,
-    );
+    const report = await (failover ? this.#failOver(options) : this.#repair(options));
+    const { name } = this.#context;
+    return withReuses(withRepairAdvice(report, name), await openReuses(this.#config), name);
   }
 
   /** A supervisor may restart a refused process, which takes over as soon as the failover is declared, and makes the repair itself. */

@@ -16,6 +16,7 @@ import { expireLateEvents } from './late-keys.js';
 import { HistoryNotes, listsOf } from './notes.js';
 import type { OwnedHistory } from './owned-history.js';
 import { pinHeldKeys } from './pin.js';
+import { ExpiredIds } from './seen-ids.js';
 import { entriesOfSegment, furthestSpan, isCut, isLogSpan } from './spans.js';
 
 /** Milliseconds between rounds, unless the retention is short. */
@@ -119,6 +120,11 @@ export class Expiry {
         if (await this.#haveReturned([...ids].filter((id) => !found.has(id)))) continue;
         await this.#noteDeletion();
       }
+      const [lists, span] = [
+        listsOf(this.#context.config),
+        this.#owned.spans.find(({ id }) => id === segment.span),
+      ];
+      if (lists !== undefined) await new ExpiredIds(lists, fence.pipeline).add(segment, span?.identity ?? {});
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;

@@ -42,6 +42,8 @@ import { TableWriter } from './table-writer.js';
 export interface OpenedHistory {
   readonly owned: OwnedHistory;
   readonly writer: LogWriter | TableWriter;
+  /** As they were at the claim. */
+  readonly notes: HistoryNotes;
   /** Whether the history reached the watermark already, even if that part has expired. */
   readonly continues: boolean;
   /** For an offset at that watermark. */
@@ -134,7 +136,7 @@ export async function openHistory(
       ? new LogWriter(owned, watermark, compare, notes.serverSince(stream.identity))
       : new TableWriter(owned, span, compare);
   const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
-  return { owned, writer, historyMark, continues: found !== undefined || wasRecorded };
+  return { owned, writer, notes, historyMark, continues: found !== undefined || wasRecorded };
 }
 
 /** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */

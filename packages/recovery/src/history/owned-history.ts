@@ -10,6 +10,7 @@ import {
 import { PipelineError, type CompleteHistory } from '@strandline/delivery';
 import type { EntryList } from './entry-queue.js';
 import { LATE_AFTER, type LateEvents } from './late-keys.js';
+import { SeenIds } from './seen-ids.js';
 import { withSource } from './spans.js';
 import { UnsettledIds } from './unsettled-ids.js';
 
@@ -28,6 +29,8 @@ export class OwnedHistory {
   spans: readonly HistorySpan[];
   /** The ids of the events that the session has not settled, as of `noteUnsettled`. */
   readonly unsettled = new UnsettledIds();
+  /** The integer ids that were read. The highest are saved with each span that is written. */
+  readonly ids: SeenIds;
   readonly #stream: Pick<SourceStream, 'identity'>;
   #revision: number;
   /** The ids that earlier sessions have marked as pending, and that this session has not read again. */
@@ -51,6 +54,7 @@ export class OwnedHistory {
     this.fence = claimed.fence;
     this.late = claimed.late;
     this.spans = claimed.state.spans;
+    this.ids = new SeenIds(this.spans, stream.identity);
     this.#revision = claimed.state.revision;
     this.#inherited = new Set(pending);
     this.#stream = stream;
@@ -142,7 +146,7 @@ export class OwnedHistory {
     for (const id of pending) if (!this.#pending.has(id)) this.#pending.set(id, now);
     const result = await this.store.write(this.fence, {
       revision: this.#revision,
-      spans,
+      spans: spans.map((span) => this.ids.savedIn(span)),
       append,
       pending,
       settled,

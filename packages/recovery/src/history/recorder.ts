@@ -8,7 +8,6 @@ import {
 } from '@strandline/delivery';
 import { entryOf, erasedEntryOf } from './entries.js';
 import { EntryQueue } from './entry-queue.js';
-import { IdReuse } from './id-reuse.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -36,7 +35,6 @@ export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
 export class HistoryRecorder implements Recorder {
   readonly #context: SessionContext;
   readonly #owned: OwnedHistory;
-  readonly #reuse: IdReuse | null;
   readonly #payloads: boolean;
   readonly #queue = new EntryQueue();
   #writer: LogWriter | TableWriter;
@@ -65,14 +63,12 @@ export class HistoryRecorder implements Recorder {
     this.#writer = writer;
     this.#recentAfter = context.stream.offset.watermark;
     this.#payloads = context.config.history?.payloads ?? false;
-    this.#reuse = IdReuse.of(context, owned);
   }
 
   add(event: OutboxEvent, filtered: boolean, isErased = false): void {
     // This flattens the position's concatenated string. Before `push`, that saves V8 from walking its parts twice.
     const isOfLog = isLogPosition(event.position);
     const entry = isErased ? erasedEntryOf(event, filtered) : entryOf(event, this.#payloads, filtered);
-    this.#reuse?.add(entry, this.#queue.end);
     this.#queue.push(entry);
     const { tracked } = this.#context.executor.progress;
     if (tracked === this.#tracked) this.#untrackedEnd = this.#queue.end;
@@ -101,6 +97,14 @@ export class HistoryRecorder implements Recorder {
   recent(): { readonly after: Position; readonly events: readonly RecentEvent[] } {
     const entries = [...this.#queue.range(this.#queue.first, this.#queue.end)];
     return { after: this.#recentAfter, events: entries.filter(({ filtered }) => filtered !== true) };
+  }
+
+  /** The entries with these ids that the history may not have yet. */
+  unwritten(ids: ReadonlySet<string>): HistoryEntry[] {
+    const found: HistoryEntry[] = [];
+    for (let entry = this.#written; entry < this.#queue.end; entry += 1)
+      if (ids.has(this.#queue.idOf(entry))) found.push(this.#queue.get(entry));
+    return found;
   }
 
   get revision(): number {
@@ -153,7 +157,6 @@ export class HistoryRecorder implements Recorder {
     this.#owned.noteUnsettled(progress.takeChanges());
     await this.#record(end, watermark);
     await this.#owned.saveSettled();
-    await this.#reuse?.check(end);
     this.#written = end;
     this.#bytes -= queue.dropContentBefore(end);
     if (end - RECENT <= queue.first) return;

@@ -1,4 +1,4 @@
-import type { HistoryEntry, SourceIdentity } from '@strandline/core';
+import type { HistoryEntry, SourceIdentity, Transaction } from '@strandline/core';
 import { LINE_NOTE, SET_UP_NOTE } from '@strandline/delivery';
 import { z } from 'zod';
 import { COUNT, json, kind, orNull, TEXT, TIME, type Frozen, type NoteOf } from './kind.js';
@@ -127,6 +127,50 @@ export const EXPIRED_KEYS = kind('expired keys:', { note: json(expiredKeys.nulla
 /** By the epoch that began it, linked pages with digests of the keys that have had events expire. Expiry, 0.4.0. */
 export const EXPIRED_DIGESTS = kind('expired key digests:', { item: TEXT });
 export type ExpiredKeysNote = NonNullable<NoteOf<typeof EXPIRED_KEYS>>;
+
+// Reused ids. See `reuse/reuse-check.ts`.
+
+const reuse = z.object({
+  /** The event at which the pipeline has stopped, and its commit time in Unix milliseconds. */
+  table: text,
+  id: text,
+  committedAt: number,
+  /** The table's highest id before it; null if unknown. */
+  upTo: text.nullable(),
+  /** What it shares with the earlier event. */
+  likeness: z.enum(['content', 'key', 'none']),
+  /** What the operator has called it, and when. */
+  answer: z.object({ is: z.enum(['new', 'moved']), at: number }).optional(),
+});
+/** By the `reuse` of its event, a stop. The owner, and then `verify --accept-reused` or `--accept-moved`, 0.8.0. */
+export const REUSE = kind('reuse:', { note: json(reuse) });
+export type Reuse = NoteOf<typeof REUSE>;
+
+const insert = z.object({
+  transaction: z.custom<Transaction>((value) => typeof value === 'object' && value !== null),
+  stamp: z.object({ keyChecksum: number, committedAt: number }).optional(),
+  checksum: number.nullable(),
+  /** Only of an undeliverable event, which has no checksum. */
+  content: z.object({ type: text.nullable() }).optional(),
+  /** A checksum of the server from whose log it was read; null if unknown. */
+  server: number.nullable(),
+  /** Its row cannot be in the table: it was deleted, or a failover has lost its commit. */
+  isGone: z.literal(true).optional(),
+  /** It has only moved the row of the insert before it. */
+  isMoved: z.literal(true).optional(),
+  /** As in `OutboxEvent`, and the `REUSE` whose answer has covered it. */
+  reuse: text.optional(),
+  by: text.optional(),
+});
+/** By a digest of table and id, one page with one item: the inserts that have had a reused id. It has no note. The owner, 0.8.0. */
+export const INSERTS = kind('inserts:', { item: json(z.array(insert)) });
+export type Insert = Frozen<z.infer<typeof insert>>;
+/** For each table with `INSERTS`, an id above which there are none. The owner, 0.8.0. */
+export const REUSED_UP_TO = kind('reused up to', { note: json(z.array(z.tuple([text, text]))) });
+/** One page, and no note. See `ExpiredIds`. Expiry, 0.8.0. */
+export const EXPIRED_IDS = kind('expired ids', {
+  item: json(z.object({ table: text, bounds: texts, until: text })),
+});
 
 // Comparisons and repairs.
 

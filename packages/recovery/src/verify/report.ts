@@ -90,11 +90,19 @@ export interface VerifyOptions {
    * report, and nothing is accepted if that has changed.
    */
   readonly acceptChanged?: number | undefined;
+  /**
+   * Answers a stop with `HISTORY_IDS_REUSED`. With `new`, the rows that reuse ids are delivered under new idempotency keys. With `moved`,
+   * they are rows that an update has moved to another partition, and those that have committed so far are left out.
+   */
+  readonly acceptReused?: 'new' | 'moved' | undefined;
   /** Cancels the comparison when it aborts. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface RepairOptions extends Omit<VerifyOptions, 'acceptReformatted' | 'acceptChanged'> {
+export interface RepairOptions extends Omit<
+  VerifyOptions,
+  'acceptReformatted' | 'acceptChanged' | 'acceptReused'
+> {
   /** Called before anything is changed; throw to cancel. Without it, a repair with `risks` is refused. */
   readonly review?: ((report: VerifyReport) => unknown) | undefined;
   /**

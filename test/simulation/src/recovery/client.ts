@@ -1,4 +1,4 @@
-import { PermanentError, SNAPSHOT_PREFIX, type OutboxEvent } from '@strandline/core';
+import { PermanentError, SNAPSHOT_PREFIX, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import type { ReplayStart } from '@strandline/pipeline';
 import { parsePipelineOptions, pipelineOf, type Pipeline } from '@strandline/pipeline/parsed';
 import type { Row } from './database.js';
@@ -48,6 +48,7 @@ export class Client {
   readonly #world: World;
   readonly #store: Link;
   readonly #recordsHistory: boolean;
+  readonly #restoresAtStart: number;
 
   constructor(world: World, role: string, name: string = PIPELINE) {
     const { setup } = world.scenario;
@@ -55,6 +56,7 @@ export class Client {
     const failing = (): number => (world.isQuiet ? 0 : setup.failingCalls);
     const served = (method: string): void => {
       if (setup.sharedStore && WRITES.has(method)) world.database.commit([], world.clock.wall);
+      if (method === 'write') world.keys.written();
     };
     const replaced = (method: string): void => {
       if (method === 'replace' && name === PIPELINE) world.offsetReplaced();
@@ -68,6 +70,7 @@ export class Client {
     this.process = process;
     this.#recordsHistory = world.hasHistory || name !== PIPELINE;
     this.#world = world;
+    this.#restoresAtStart = world.storeRestores;
     this.#store = { code: 'LETTERS_UNAVAILABLE', failing: () => 0 };
     const config = parsePipelineOptions({
       name,
@@ -81,8 +84,9 @@ export class Client {
       ...(world.hasHistory && name === PIPELINE && { onGap: setup.onGap }),
       // An erasure would end with a rebuild through the live handler, whose effects no hook here can clear.
       ...(setup.onReplayStart && role !== 'erase' && { onReplayStart }),
-      handle: (event: OutboxEvent) => (name === PIPELINE ? this.#handle(event) : this.#note(name, event)),
-      handlers: { rebuild: (event: OutboxEvent) => this.#rebuild(event) },
+      handle: (event: OutboxEvent, ctx: HandlerContext) =>
+        name === PIPELINE ? this.#handle(event, ctx) : this.#note(name, event),
+      handlers: { rebuild: (event: OutboxEvent, ctx: HandlerContext) => this.#rebuild(event, ctx) },
       onFailure: setup.onFailure,
       ...(setup.overflows && { maxPerKey: 2, overflow: 'park' as const }),
       onUndeliverable: 'park',
@@ -96,7 +100,7 @@ export class Client {
   }
 
   /** The live handler. Its effect is a write to the SQL store, as with an inbox. */
-  async #handle(event: OutboxEvent): Promise<void> {
+  async #handle(event: OutboxEvent, ctx: HandlerContext): Promise<void> {
     const world = this.#world;
     const { process } = this;
     const { restoresAtOpen } = process;
@@ -106,6 +110,8 @@ export class Client {
       world.effects.some((effect) => !earlier.has(effect) && effect.row.key === event.key);
     const row = this.#rowOf(event);
     world.seen.calls += 1;
+    world.seen.reused += Number(event.reuse !== undefined);
+    this.#noteKey(row, event, ctx, restoresAtOpen);
     // Not at the start: its scan of the existing rows may still be running then.
     if (world.hasHistory && restoresAtOpen === world.storeRestores) world.recording();
     this.#checkHold(row);
@@ -135,13 +141,19 @@ export class Client {
     return Promise.resolve();
   }
 
-  async #rebuild(event: OutboxEvent): Promise<void> {
+  async #rebuild(event: OutboxEvent, ctx: HandlerContext): Promise<void> {
     const row = this.#rowOf(event);
+    this.#noteKey(row, event, ctx, this.#restoresAtStart);
     await this.process.wait();
     this.#world.say(() => `${this.process.name} replays ${nameOf(row)} at ${event.position}`);
     const isFixed = this.#world.isReplayHandlerFixed && !this.#world.failedLive.has(row);
     if (row.fate === 'poison' && !isFixed) throw new PermanentError('The simulated handler has failed.');
     this.replayed.push(row);
+  }
+
+  #noteKey(row: Row, event: OutboxEvent, ctx: HandlerContext, restores: number): void {
+    const knowsHistory = this.#recordsHistory && restores === this.#world.storeRestores;
+    this.#world.keys.given(row, event, ctx.idempotencyKey, knowsHistory ? (ctx.sessionId ?? '') : null);
   }
 
   /** A session reads the holds before its first call. */

@@ -24,9 +24,7 @@ export async function finish(world: World): Promise<void> {
     !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
   const first = await verdict(world);
   const mayBeForgotten = world.rows.some((row) => world.mayBeForgotten(row));
-  // A receiver may have dropped a row that took an earlier one's id, so that doubt is due.
-  const isDoubtDue = first === 'unknown' && new Set(world.rows.map(({ id }) => id)).size < world.rows.length;
-  if (wasIntact && first !== 'complete' && !isDoubtDue && !exempt('undeletedRow', mayBeForgotten))
+  if (wasIntact && first !== 'complete' && !exempt('undeletedRow', mayBeForgotten))
     oracle.broken('verify raises a false alarm', first);
   // Only a repair tells a replay that the part of the log behind a moved offset had no events.
   if (first === 'missing' || faults.wasOffsetSet) {

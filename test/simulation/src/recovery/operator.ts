@@ -57,6 +57,20 @@ export class Operator {
     );
   }
 
+  /** Follows the remedy of `HISTORY_IDS_REUSED`. If the command fails, the next start asks again. */
+  acceptReuse(name: string): void {
+    const world = this.#world;
+    this.#enqueue(async () => {
+      await world.runIn(new Client(world, 'verify', name), COMMAND_TIMEOUT, (pipeline) =>
+        pipeline.verify({ acceptReused: 'new' }),
+      );
+      const service = name === PIPELINE ? world.service : world.neighbour;
+      await service.stop();
+      service.failure = null;
+      service.resume();
+    });
+  }
+
   /** Mends the handler, and retries the dead letters that it can handle now. */
   async retry(): Promise<void> {
     const { store, rows } = this.#world;

@@ -1,5 +1,6 @@
 /*
- * The rules of the recovery simulation. `replay-oracle.ts` checks the one for replays, and `erasures.ts` the one for erasures.
+ * The rules of the recovery simulation. `replay-oracle.ts` checks the one for replays, `erasures.ts` the one for erasures, and
+ * `idempotency.ts` those for idempotency keys.
  *
  * - Every committed event has its effect, and each key ends on its newest event, unless the operator skipped it or was told of the
  *   loss or the order.

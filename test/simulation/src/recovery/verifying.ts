@@ -48,7 +48,7 @@ export async function verify(world: World, accept = false): Promise<Outcome<Veri
   const judgement = new Judgement(world);
   const { onMissing } = judgement;
   const outcome = await world.runIn(new Client(world, 'verify'), COMMAND_TIMEOUT, (pipeline) =>
-    pipeline.verify({ onMissing, ...(accept && { accept }) }),
+    pipeline.verify({ onMissing, ...(accept && { accept, acceptReused: 'new' }) }),
   );
   // The acceptance may be stored although the command fails afterwards.
   if (accept) judgement.accept();

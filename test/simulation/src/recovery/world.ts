@@ -11,6 +11,7 @@ import { Erasures } from './erasures.js';
 import { isDamaged, rowNumberOf } from './events.js';
 import { Faults } from './faults.js';
 import { limitEvidence } from './horizon.js';
+import { IdempotencyKeys } from './idempotency.js';
 import { Moves } from './moves.js';
 import { OffsetServer } from './offset-server.js';
 import { Operator } from './operator.js';
@@ -49,15 +50,20 @@ export class World implements Facts {
   readonly oracle: Oracle = new Oracle(this);
   readonly faults: Faults = new Faults(this);
   readonly moves: Moves = new Moves(this);
+  readonly keys: IdempotencyKeys = new IdempotencyKeys(this);
   readonly operator: Operator = new Operator(this);
   readonly erasures: Erasures = new Erasures(this);
   readonly service: Service;
-  readonly neighbour: Service = new Service(this, NEIGHBOUR, 1);
+  readonly neighbour: Service = new Service(this, NEIGHBOUR, 1, ({ code }) => {
+    if (code === 'HISTORY_IDS_REUSED') this.operator.acceptReuse(NEIGHBOUR);
+  });
   readonly seen = {
     calls: 0,
     corrected: 0,
     repaired: 0,
     stops: 0,
+    /** Calls for an event that has reused an id. */
+    reused: 0,
     verdicts: 0,
     replays: 0,
     completeReplays: 0,
@@ -132,6 +138,11 @@ export class World implements Facts {
     this.service = new Service(this, PIPELINE, scenario.setup.standby ? 2 : 1, (error) => {
       const { code } = error;
       this.seen.stops += 1;
+      if (code === 'HISTORY_IDS_REUSED') {
+        this.keys.stopped(error.message);
+        this.operator.acceptReuse(PIPELINE);
+        return;
+      }
       this.faults.reported(code, error.message);
       this.faults.said(error.message);
       const asks = this.hasUnaccepted && error.message.includes('The automatic repair was refused');
@@ -295,8 +306,10 @@ export class World implements Facts {
     const restore = this.store.backUp();
     const [effects, { isPruning }] = [[...this.effects], this];
     const undoErasures = this.erasures.backUp();
+    const undoKeys = this.keys.backUp();
     return () => {
       undoErasures();
+      undoKeys();
       if (isPruning) this.#pruneUndoneAt = this.clock.now;
       for (const row of this.rows) if (this.letterOf(row) !== null) this.oracle.read(PIPELINE, row);
       restore();

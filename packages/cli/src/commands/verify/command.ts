@@ -26,6 +26,9 @@ event. If it is the recorded event, and was only updated, run --accept-changed f
 After a change such as json to jsonb, rows differ from their recorded checksums. --accept-reformatted confirms that no
 payload was updated, so that rebuilds and repairs take the rows as they are. It refuses any row whose id may have been reused.
 
+After a stop with HISTORY_IDS_REUSED, --accept-reused delivers the rows that reuse ids under new idempotency keys.
+--accept-moved instead leaves out the rows that an update has moved to another partition so far.
+
 Exit codes:
   0    nothing is missing, the repair is complete, or the doubts are accepted
   1    failed, cannot verify, or not confirmed
@@ -67,6 +70,19 @@ export function addVerify(program: Command, runner: CommandRunner): void {
         '--accept-reformatted',
         "accept the rows that a change of the payload column's type has rewritten",
       ).conflicts('repair'),
+    )
+    .addOption(
+      new Option(
+        '--accept-reused',
+        'have rows that reuse ids delivered under new idempotency keys',
+      ).conflicts(['repair', 'failover']),
+    )
+    .addOption(
+      new Option('--accept-moved', 'have rows that were moved to another partition left out').conflicts([
+        'repair',
+        'failover',
+        'acceptReused',
+      ]),
     )
     .addHelpText('after', HELP)
     .action((options: VerifyCommandOptions) =>

@@ -21,6 +21,8 @@ export interface VerifyCommandOptions extends PipelineFlags {
   readonly accept?: true;
   readonly acceptChanged?: number;
   readonly acceptReformatted?: true;
+  readonly acceptReused?: true;
+  readonly acceptMoved?: true;
   readonly yes?: true;
 }
 
@@ -40,6 +42,7 @@ export async function verify(
       accept,
       acceptChanged,
       acceptReformatted,
+      acceptReused: options.acceptMoved ? 'moved' : options.acceptReused && 'new',
       signal,
     });
     await output.end(report, null);

@@ -189,7 +189,7 @@ export interface ExpiredSegment extends HistorySegment {
 export type RecordedEntry = Pick<
   HistoryEntry,
   'key' | 'position' | 'filtered' | 'transaction' | 'checksum'
-> & { readonly span: number };
+> & { readonly span: number; readonly table?: string };
 
 /**
  * The events that pipelines have read, in commit order. Positions are opaque here: only the caller can compare them.

@@ -12,6 +12,7 @@ const FORMATS: readonly PayloadFormat[] = ['json', 'bytes', 'text'];
 /** The payload and headers are sent as text, so that the worker does the parsing. */
 export function writeEvent(to: ByteWriter, event: OutboxEvent): void {
   const { transaction, columns } = event;
+  to.nullableString(event.reuse ?? null);
   to.nullableString(event.id);
   to.nullableString(event.key);
   to.nullableString(event.type);
@@ -39,8 +40,9 @@ export function writeEvent(to: ByteWriter, event: OutboxEvent): void {
 
 /** The payload and headers are parsed on first access. */
 export function readEvent(from: ByteReader): OutboxEvent {
+  const reuse = from.nullableString();
   // The fields are evaluated in this order, which must match `writeEvent`.
-  return restoreEvent({
+  const event = restoreEvent({
     id: from.string(),
     key: from.string(),
     type: from.nullableString(),
@@ -53,6 +55,7 @@ export function readEvent(from: ByteReader): OutboxEvent {
     bytes: from.number(),
     columns: readColumns(from),
   });
+  return reuse === null ? event : Object.assign(event, { reuse });
 }
 
 function readTransaction(from: ByteReader): Transaction {

@@ -20,6 +20,7 @@ import {
   succeededIn,
   type AnyHandler,
 } from '@strandline/delivery';
+import { replayCheck } from '../../reuse/in-replay.js';
 import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from '../handover/handover.js';
@@ -114,9 +115,10 @@ export class HandlerWork implements ReplayWork {
     try {
       const { environment } = this.#options.config;
       const identity = environment && (await environment.identity());
+      const ids = await replayCheck(this.#options.config, this.#options.stream);
       await this.#markStarted();
       await this.#holds?.start();
-      await this.#session.run(identity);
+      await this.#session.run(identity, ids);
     } catch (error) {
       if (!(error instanceof OwnershipLostError)) throw error;
       throw reportsLostEffects(error) ? this.#effectsLost(error) : this.#taken(error);

@@ -135,6 +135,6 @@ export async function* rowsAt(
 }
 
 function recordedEntryOf(entry: HistoryEntry, span: number): RecordedEntry {
-  const { key, position, transaction, checksum, filtered } = entry;
-  return { span, key, position, transaction, checksum, ...(filtered && { filtered }) };
+  const { key, position, table, transaction, checksum, filtered } = entry;
+  return { span, key, position, table, transaction, checksum, ...(filtered && { filtered }) };
 }

@@ -1,0 +1,144 @@
+import { crc32 } from 'node:zlib';
+import {
+  identityKey,
+  type HistoryEntry,
+  type HistorySpan,
+  type IdListStore,
+  type OutboxEvent,
+  type RecordedEntry,
+  type SourceStream,
+} from '@strandline/core';
+import { isLogPosition, repairOf, type HistoryConfig } from '@strandline/delivery';
+import { changedChecksumOf, entryOf, pairOf, wasUndeliverable } from '../history/entries.js';
+import { isVoid } from '../history/generations.js';
+import type { HistoryNotes } from '../history/notes.js';
+import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
+import { isCut } from '../history/spans.js';
+import { firstItems } from '../ledger/ledger.js';
+import { INSERTS, type Insert } from '../ledger/records.js';
+import { integerOf } from '../support/id-runs.js';
+import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf } from './inserts.js';
+
+/** A pipeline's history, as one session sees it. */
+export interface Records {
+  readonly pipeline: string;
+  readonly history: HistoryConfig;
+  readonly lists: IdListStore;
+  readonly notes: HistoryNotes;
+  readonly stream: SourceStream;
+  spans(): readonly HistorySpan[];
+  /** The entries with these ids that the session has yet to write. */
+  unwritten(ids: ReadonlySet<string>): readonly HistoryEntry[];
+}
+
+/** As in `Insert`. */
+export function serverIn({ identity }: Pick<HistorySpan, 'identity'>): number {
+  return crc32(identityKey(identity, 'log', 'server'));
+}
+
+/** By `nameOf`, the inserts of those of the events' ids that are known to be reused. */
+export function storedInserts(
+  { lists, pipeline }: Records,
+  events: readonly OutboxEvent[],
+): Promise<Map<string, readonly Insert[]>> {
+  return firstItems(lists, pipeline, INSERTS, [...new Set(events.map(nameOf))]);
+}
+
+/** By `nameOf`, every known insert that has had the id of one of the events. A filtered one does not count: its key was never used. */
+export async function earlierInserts(
+  records: Records,
+  events: readonly OutboxEvent[],
+): Promise<Map<string, Insert[]>> {
+  const { pipeline, history, lists, stream } = records;
+  const ids = new Set(events.map(({ id }) => id));
+  // In this order, because an entry moves from the session to the history, and from there to the expired ids.
+  const unwritten = Map.groupBy(records.unwritten(ids), ({ id }) => id);
+  const [recorded, stored] = await Promise.all([
+    history.store.lookUp(pipeline, [...ids], { entries: true }),
+    storedInserts(records, events),
+  ]);
+  const expired = recorded.size < ids.size && (await new ExpiredIds(lists, pipeline).read());
+  const rows = events.flatMap((event) => (isFromTable(event) && recorded.has(event.id) ? event.id : []));
+  const accepted = rows.length === 0 ? undefined : await history.store.accepted(pipeline, rows);
+  const found = new Map<string, Insert[]>();
+  for (const event of events) {
+    const { id, table } = event;
+    const { entries = [], expiredChecksum, expiredStamp: stamp, spans } = recorded.get(id) ?? {};
+    const counts = (entry: Pick<RecordedEntry, 'table' | 'filtered'>): boolean =>
+      entry.filtered !== true && (entry.table ?? table) === table;
+    const own = [
+      ...(await Promise.all(entries.filter(counts).map((entry) => recordedInsert(records, entry, event)))),
+      ...(unwritten.get(id) ?? []).filter(counts).map((entry) => insertOf(entry, serverIn(stream))),
+    ];
+    const kept = stored.get(nameOf(event)) ?? [];
+    const inserts = [
+      ...kept.map((one) => ({
+        ...own.find((other) => isSameRecord(other.transaction, one.transaction)),
+        ...one,
+      })),
+      ...own.filter(({ transaction }) => !kept.some((one) => isSameRecord(one.transaction, transaction))),
+    ];
+    const time = stamp?.committedAt ?? Date.now() - history.retention;
+    const isRemembered = (expiredChecksum ?? null) !== null || spans?.length === 0;
+    if (isRemembered && !kept.some((one) => one.stamp?.committedAt === time))
+      inserts.unshift({ ...insertBefore(time), stamp, checksum: expiredChecksum ?? null });
+    const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
+    if (inserts.length === 0 && !recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true)
+      inserts.push({ ...insertBefore(Date.parse(forgotten.until)), isGone: true });
+    const vouched = isFromTable(event) && vouchedInsert(event, inserts, entries, accepted?.get(id));
+    if (vouched)
+      inserts.push({ ...insertOf(entryOf(event, false), null), reuse: vouched.reuse, by: vouched.by });
+    found.set(nameOf(event), inserts);
+  }
+  return found;
+}
+
+async function recordedInsert(
+  records: Records,
+  recorded: RecordedEntry,
+  event: OutboxEvent,
+): Promise<Insert> {
+  const needsType = wasUndeliverable(recorded) && isFromTable(event);
+  const entry = { ...recorded, content: needsType ? await contentOf(records, recorded) : null };
+  const [{ notes, stream }, spans] = [records, records.spans()];
+  const span = spans.find(({ id }) => id === entry.span);
+  if (span === undefined || !isLogPosition(entry.position)) return insertOf(entry, null);
+  const isAfter = (position: string | undefined): boolean =>
+    position === undefined || (!span.obsolete && stream.compare(entry.position, position) > 0);
+  // A span names the last server that has extended it.
+  const isHere = serverIn(span) === serverIn(stream) && isAfter(notes.serverSince(stream.identity));
+  const isGone = isVoid(span, spans) || (isCut(span) && isAfter(span.through));
+  return { ...insertOf(entry, isHere ? serverIn(stream) : null), ...(isGone && { isGone }) };
+}
+
+async function contentOf(
+  { history, pipeline }: Records,
+  { span, key, position }: RecordedEntry,
+): Promise<HistoryEntry['content']> {
+  for await (const page of history.store.read(pipeline, { span, key, content: true }))
+    for (const entry of page) if (entry.position === position) return entry.content;
+  return null;
+}
+
+/**
+ * The insert that a row is, even if the two differ. An operator may have accepted the row as reformatted or changed. And each
+ * session of a repair reads its rows anew, but leaves out one whose id was taken meanwhile.
+ */
+function vouchedInsert(
+  row: OutboxEvent,
+  inserts: readonly Insert[],
+  entries: readonly RecordedEntry[],
+  accepted: number | null | undefined,
+): Insert | undefined {
+  const place = repairOf(row.position);
+  const earlier = entries.find(({ position }) => {
+    const other = repairOf(position);
+    return other !== null && other.plan === place?.plan && other.row === place.row;
+  });
+  return inserts.findLast(
+    ({ transaction, checksum }) =>
+      (earlier !== undefined && isSameRecord(earlier.transaction, transaction)) ||
+      accepted === changedChecksumOf(row) ||
+      (checksum !== null && accepted === pairOf(checksum, row)),
+  );
+}

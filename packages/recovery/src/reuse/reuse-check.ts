@@ -1,0 +1,274 @@
+import { CLOCK_TOLERANCE, eventsIn, type OutboxEvent } from '@strandline/core';
+import { pause } from '@strandline/core/timing';
+import {
+  isRetryable,
+  NOT_CALLED,
+  repairOf,
+  type AnyHandler,
+  type IdCheck,
+  type IdVerdict,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { entryOf } from '../history/entries.js';
+import type { SeenIds } from '../history/seen-ids.js';
+import { INSERTS, REUSE, REUSED_UP_TO, type Insert, type Reuse } from '../ledger/records.js';
+import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
+import { earlierInserts, serverIn, storedInserts, type Records } from './earlier-inserts.js';
+import {
+  insertBefore,
+  insertOf,
+  isAlike,
+  isFromTable,
+  isSameRecord,
+  nameOf,
+  reuseOf,
+  sameInsert,
+  timeOf,
+  type Circumstances,
+} from './inserts.js';
+import { idsReused } from './stops.js';
+
+/** Milliseconds for which a call waits after the SQL store has failed. */
+const RETRY_DELAY = 100;
+/** The records that are written at once. */
+const WRITES = 16;
+
+/** An event whose id may have been used. */
+interface Suspect {
+  readonly id: IntegerId;
+  /** The session has read the id before. */
+  readonly wasRead: boolean;
+  /** The table's highest id when the event was read. */
+  readonly highest: IntegerId;
+}
+
+export interface ReuseCheckParts extends Records {
+  readonly config: Pick<PipelineConfig, 'filter' | 'source'>;
+  readonly seen: SeenIds;
+  /** Only in a replay, which stores nothing. True for an event that the pipeline has checked. */
+  readonly isChecked?: (event: OutboxEvent) => boolean;
+  /** True for any other event that the pipeline will never read, and so never ask about. */
+  readonly isPassed?: (event: OutboxEvent) => boolean;
+}
+
+/**
+ * Keeps two inserts from reaching the handler under one idempotency key.
+ *
+ * Suppose that the events 1 to 100 were delivered, and the table was truncated. The next row has the id 1, which is not above the
+ * highest id, so it is looked up. The history has another transaction for it. The pipeline therefore stores a `REUSE`, and stops.
+ *
+ * The operator answers that the row is new. That covers one more insert of each id up to 100. Before such an event is admitted, it
+ * gets its `reuse`, and all inserts of its id are stored in `INSERTS`. A redelivery, a dead letter or a replay finds its own insert
+ * there, and so has the same key. A second truncation stops the pipeline again, because the id 1 has used up the answer.
+ *
+ * A repair's row that differs from all inserts of its id needs no answer, because the operator has confirmed its delivery.
+ */
+export class ReuseCheck implements IdCheck {
+  readonly #parts: ReuseCheckParts;
+  readonly #rules: Circumstances;
+  /** By table, an id above which none has `INSERTS`. */
+  readonly #reusedUpTo: Map<string, IntegerId>;
+  /** The events that have their `reuse`, or need none. */
+  readonly #resolved = new WeakSet<OutboxEvent>();
+  /** The latest batch, of which some events may wait for the window. */
+  #batch: readonly OutboxEvent[] = [];
+  #suspects: Map<OutboxEvent, Suspect> | null = null;
+
+  constructor(parts: ReuseCheckParts) {
+    const { notes, stream, config } = parts;
+    this.#parts = parts;
+    this.#rules = { ...notes.mappingChanges(config.source.keyMapping), server: serverIn(stream) };
+    const tables = notes.all.get(REUSED_UP_TO) ?? [];
+    this.#reusedUpTo = new Map(tables.map(([table, id]) => [table, integerOf(id) ?? Infinity]));
+  }
+
+  mayBeReused(events: readonly OutboxEvent[]): boolean {
+    const { seen, isChecked } = this.#parts;
+    this.#batch = events;
+    this.#suspects = null;
+    for (const event of events) {
+      const id = integerOf(event.id);
+      if (id === null || isChecked?.(event) === true) continue;
+      const answer = seen.add(event.table, id);
+      if (answer === 'new') continue;
+      const suspect = { id, wasRead: answer === 'again', highest: seen.highest(event.table) };
+      (this.#suspects ??= new Map()).set(event, suspect);
+    }
+    return this.#suspects !== null || (isChecked !== undefined && events.some(this.#isUnresolved));
+  }
+
+  async check(): Promise<ReadonlyMap<OutboxEvent, IdVerdict>> {
+    const [{ config, isChecked }, suspects] = [
+      this.#parts,
+      this.#suspects ?? new Map<OutboxEvent, Suspect>(),
+    ];
+    const verdicts = new Map<OutboxEvent, IdVerdict>();
+    if (isChecked !== undefined) {
+      const checked = this.#batch.filter((event) => this.#isUnresolved(event) && isChecked(event));
+      for (const event of await this.#resolve(checked)) verdicts.set(event, 'moved');
+    }
+    if (suspects.size === 0) return verdicts;
+    const earlier = await earlierInserts(this.#parts, [...suspects.keys()]);
+    const ids = new Set([...suspects.keys()].map(({ id }) => id));
+    const repeated = new Set([...suspects].flatMap(([{ id }, { wasRead }]) => (wasRead ? id : [])));
+    const changed = new Map<string, readonly Insert[]>();
+    for (const event of this.#batch) {
+      const inserts = ids.has(event.id) ? earlier.get(nameOf(event)) : undefined;
+      if (inserts === undefined) continue;
+      // A filtered event does not use its key, so a later one of this batch may have it.
+      if (repeated.has(event.id) && config.filter?.rejects(event) === true) continue;
+      const suspect = suspects.get(event);
+      const own = insertOf(entryOf(event, false), this.#rules.server);
+      const insert = suspect === undefined ? own : this.#judge(event, own, suspect, inserts);
+      if (typeof insert === 'function') {
+        verdicts.set(event, insert);
+        continue;
+      }
+      this.#give(event, insert);
+      if (insert.isMoved === true) verdicts.set(event, 'moved');
+      if (inserts.includes(insert)) continue;
+      inserts.push(insert);
+      if (insert.reuse === undefined && insert.isMoved !== true) continue;
+      changed.set(nameOf(event), [...inserts]);
+      if (isChecked === undefined) await this.#raiseBound(event.table, suspect);
+    }
+    if (isChecked === undefined) await this.#store([...changed]);
+    return verdicts;
+  }
+
+  /** A dead letter has not passed `check` in this session. */
+  prepare(input: Parameters<AnyHandler>[0]): Promise<typeof NOT_CALLED> | undefined {
+    if (this.#reusedUpTo.size === 0 || !eventsIn(input).some(this.#isUnresolved)) return undefined;
+    return this.#resolve(eventsIn(input).filter(this.#isUnresolved))
+      .catch((error: unknown) => {
+        if (!isRetryable(error)) throw error;
+        return pause(RETRY_DELAY);
+      })
+      .then(() => NOT_CALLED);
+  }
+
+  lookAhead(): (event: OutboxEvent) => boolean {
+    const ahead = new Map<string, IdRuns>();
+    return ({ id: text, table, position }) => {
+      const id = integerOf(text);
+      if (id === null) return true;
+      if (!ahead.has(table)) ahead.set(table, new IdRuns());
+      if (!this.#parts.seen.mayHave(table, id)) return ahead.get(table)?.add(id) === true;
+      const waiting = this.#batch.find((one) => one.id === text && one.position === position);
+      return waiting !== undefined && this.#suspects?.has(waiting) !== true;
+    };
+  }
+
+  /** The event's insert, which is `own` or a changed copy unless it is among the earlier ones. Otherwise the stop. */
+  #judge(event: OutboxEvent, own: Insert, suspect: Suspect, inserts: Insert[]): Insert | Stop {
+    const { notes, seen, isChecked, isPassed } = this.#parts;
+    const answered = notes.all.each(REUSE).filter(([, { table, answer }]) => table === event.table && answer);
+    const asNew = answered.findLast(
+      ([name, reuse]) => coversAsNew(reuse, event, suspect.id) && !inserts.some(({ by }) => by === name),
+    );
+    // The history may have forgotten the earlier event. A replay does not record the one that it has read itself.
+    if (inserts.length === 0 && asNew !== undefined && asNew[1].upTo !== null && notes.hasDeletedRows)
+      inserts.push({ ...insertBefore(asNew[1].committedAt - 2 * CLOCK_TOLERANCE), isGone: true });
+    if (inserts.length === 0 && suspect.wasRead && isChecked !== undefined) inserts.push(insertBefore(0));
+    const last = inserts.at(-1);
+    if (last === undefined) {
+      if (!isFromTable(event)) seen.foundNew(event.table, suspect.id);
+      return own;
+    }
+    const same = sameInsert(inserts, event, this.#rules, suspect.wasRead);
+    if (same !== undefined)
+      return isSameRecord(same.transaction, own.transaction) ? same : { ...own, reuse: same.reuse };
+    const reuse = reuseOf(event, own, inserts);
+    if (isFromTable(event) && repairOf(event.position) !== null) return { ...own, reuse, by: asNew?.[0] };
+    if (isPassed?.(event) === true) return { ...own, reuse };
+    const likeness = this.#likeness(last, event);
+    const ownAnswer = notes.all.get(REUSE, reuse)?.answer?.is;
+    const isMoved = answered.some(([, one]) => coversAsMoved(one, event, likeness));
+    if (ownAnswer === 'moved' || (isMoved && ownAnswer === undefined))
+      return { ...own, reuse: last.reuse, isMoved: true };
+    if (ownAnswer === 'new' || asNew !== undefined)
+      return { ...own, reuse, by: ownAnswer === 'new' ? reuse : asNew?.[0] };
+    const upTo = suspect.highest === Infinity ? null : String(suspect.highest);
+    const stop = { table: event.table, id: event.id, upTo, committedAt: timeOf(event), likeness };
+    return () => this.#stop(reuse, stop);
+  }
+
+  #likeness(last: Insert, event: OutboxEvent): Reuse['likeness'] {
+    if (isFromTable(event) || last.isGone === true) return 'none';
+    if (isAlike(last, event, this.#rules)) return 'content';
+    return isAlike({ ...last, checksum: null }, event, this.#rules) ? 'key' : 'none';
+  }
+
+  async #stop(name: string, reuse: Reuse): Promise<Error> {
+    const { notes, pipeline, isChecked } = this.#parts;
+    if (isChecked !== undefined)
+      return idsReused(
+        reuse,
+        pipeline,
+        'Start the pipeline, which asks about this row. Run the same command when it has passed it.',
+      );
+    const list = notes.all.list(REUSE, name);
+    // A process that is restarted again and again must not undo the operator's answer.
+    const stored = await list.readNote();
+    if (stored === null) await list.writeNote(reuse);
+    return idsReused(stored ?? reuse, pipeline);
+  }
+
+  /** It precedes the records, so that no reader overlooks one. */
+  async #raiseBound(table: string, suspect: Suspect | undefined): Promise<void> {
+    if (suspect === undefined || suspect.id <= (this.#reusedUpTo.get(table) ?? -Infinity)) return;
+    const bounds = new Map(this.#reusedUpTo).set(table, suspect.highest);
+    await this.#parts.notes.all.set(
+      REUSED_UP_TO,
+      [...bounds].map(([name, id]) => [name, String(id)] as const),
+    );
+    this.#reusedUpTo.set(table, suspect.highest);
+  }
+
+  async #store(records: readonly (readonly [string, readonly Insert[]])[]): Promise<void> {
+    const { all } = this.#parts.notes;
+    for (let from = 0; from < records.length; from += WRITES) {
+      const some = records.slice(from, from + WRITES);
+      await Promise.all(some.map(([name, inserts]) => all.list(INSERTS, name).replacePage(0, [inserts])));
+    }
+  }
+
+  readonly #isUnresolved = (event: OutboxEvent): boolean => {
+    const upTo = this.#reusedUpTo.get(event.table);
+    return upTo !== undefined && (integerOf(event.id) ?? NaN) <= upTo && !this.#resolved.has(event);
+  };
+
+  /** Gives events that were checked earlier their `reuse`, and returns those that are moved rows. */
+  async #resolve(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
+    const stored = await storedInserts(this.#parts, events);
+    return events.filter((event) => {
+      const inserts = stored.get(nameOf(event)) ?? [];
+      // A row that equals no insert was updated.
+      const latest = (): Insert | undefined => inserts.findLast((one) => timeOf(one) <= timeOf(event));
+      const same = sameInsert(inserts, event, this.#rules);
+      this.#give(event, same ?? (isFromTable(event) ? latest() : undefined));
+      return same?.isMoved === true;
+    });
+  }
+
+  #give(event: OutboxEvent, insert: Insert | undefined): void {
+    if (insert?.reuse !== undefined) Object.assign(event, { reuse: insert.reuse });
+    if (this.#reusedUpTo.size > 0 || insert?.reuse !== undefined) this.#resolved.add(event);
+  }
+}
+
+type Stop = Exclude<IdVerdict, 'moved'>;
+
+/** Ids commit out of order, so one below that of the stop is covered too, if it had committed when the operator answered. */
+function coversAsNew({ id: first, upTo, answer }: Reuse, event: OutboxEvent, id: IntegerId): boolean {
+  if (answer?.is !== 'new' || id > (integerOf(upTo ?? '') ?? Infinity)) return false;
+  return id >= (integerOf(first) ?? Infinity) || timeOf(event) <= answer.at;
+}
+
+function coversAsMoved(
+  { answer, likeness: shown }: Reuse,
+  event: OutboxEvent,
+  own: Reuse['likeness'],
+): boolean {
+  return answer?.is === 'moved' && timeOf(event) <= answer.at && (own === 'content' || own === shown);
+}

@@ -1,0 +1,62 @@
+import {
+  advise,
+  question,
+  resetting,
+  strandline,
+  type IdListStore,
+  type Remedy,
+  type RemedyLike,
+} from '@strandline/core';
+import { PipelineError, type PipelineConfig } from '@strandline/delivery';
+import { listsOf } from '../history/notes.js';
+import { Ledger } from '../ledger/ledger.js';
+import { REUSE, type Reuse } from '../ledger/records.js';
+
+type ReuseAnswer = NonNullable<Reuse['answer']>['is'];
+
+/** The error for an event whose id another insert has had. Its remedy is the question that only the operator can answer. */
+export function idsReused(reuse: Reuse, pipeline: string, remedy?: RemedyLike): PipelineError {
+  const { table, id } = reuse;
+  return new PipelineError(
+    'HISTORY_IDS_REUSED',
+    `The id ${id} of ${table} belongs to an earlier event, and has come again for another insert. That happens after TRUNCATE, in a replaced table, ` +
+      'after a failover that lost commits, or when an update moves a row to another partition. The event is not delivered, because a receiver would drop it by its idempotency key.',
+    remedy ?? waysOut(reuse, pipeline),
+  );
+}
+
+function waysOut({ upTo, likeness }: Reuse, pipeline: string): Remedy {
+  const ids = upTo === null ? 'of this table' : `up to ${upTo}`;
+  const moved = [
+    'an update has moved a delivered row to another partition',
+    advise`stop the job that updates the rows, run ${strandline('verify', '--accept-moved')}, and start the pipeline. It leaves out the inserts until then that repeat an event's id and ${likeness === 'key' ? 'key' : 'content'}.`,
+  ] as const;
+  return question(
+    'Is the row a new event?',
+    [
+      'it is a new event',
+      advise`run ${strandline('verify', '--accept-reused')}, and start the pipeline. It delivers the rows that reuse the ids ${ids} under new idempotency keys.`,
+    ],
+    ...(likeness === 'none' ? [] : [moved]),
+    ['this database is for development or tests', resetting(pipeline)],
+  );
+}
+
+/** The errors of the stops that no operator has answered. */
+export async function openReuses(config: PipelineConfig): Promise<PipelineError[]> {
+  const { name: pipeline } = config;
+  const reuses = (await Ledger.read(listsOf(config), pipeline)).each(REUSE);
+  return reuses.flatMap(([, reuse]) => (reuse.answer === undefined ? idsReused(reuse, pipeline) : []));
+}
+
+/** Answers the stops that a pipeline has made so far, and no later one. A row with another key cannot be a moved one. */
+export async function answerReuses(lists: IdListStore, pipeline: string, is: ReuseAnswer): Promise<void> {
+  const ledger = await Ledger.read(lists, pipeline);
+  for (const [name, reuse] of ledger.each(REUSE))
+    if (reuse.answer === undefined && (is === 'new' || reuse.likeness !== 'none'))
+      await ledger.set(
+        REUSE,
+        { ...reuse, answer: { is, at: Math.max(Date.now(), reuse.committedAt) } },
+        name,
+      );
+}

@@ -1,0 +1,102 @@
+import type { OutboxEvent } from '@strandline/core';
+import { exempt } from '../exemptions.js';
+import type { Row } from './database.js';
+import { nameOf, PIPELINE } from './oracle.js';
+import type { World } from './world.js';
+
+/** One insert under one idempotency key. */
+interface Use {
+  readonly row: Row;
+  /** The entries that the history would have of its deliveries. */
+  readonly entries: Set<string>;
+  /** The sessions that have read it from the log. */
+  readonly sessions: Set<string>;
+}
+
+/**
+ * The rules for idempotency keys, in live calls and replays alike:
+ *
+ * - No two inserts have one key, unless nothing had recorded the first when the second was read.
+ * - An insert has one key, and one whose id no other has had has the plain key.
+ * - The pipeline stops only at an id that has had another insert, and never at a row whose key it has settled on.
+ */
+export class IdempotencyKeys {
+  readonly #world: World;
+  readonly #uses = new Map<string, Use[]>();
+  /** Every entry that the store's history has had, and the key of each row. A restore takes both back. */
+  #recorded = new Set<string>();
+  #keys = new Map<Row, { readonly key: string; readonly use: Use }>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** The history was written. */
+  written(): void {
+    for (const entry of this.#world.store.history.all(PIPELINE)) this.#recorded.add(entryName(entry));
+  }
+
+  backUp(): () => void {
+    const [recorded, keys] = [new Set(this.#recorded), new Map(this.#keys)];
+    return () => {
+      [this.#recorded, this.#keys] = [recorded, keys];
+    };
+  }
+
+  /** @param session null for one that may know nothing of the present history */
+  given(row: Row, event: OutboxEvent, key: string, session: string | null): void {
+    const { oracle, rows } = this.#world;
+    if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
+      if (!this.#mayLookNew(row))
+        oracle.broken('a key changes although no id is reused', `${nameOf(row)} has ${key}`);
+    const uses = this.#uses.get(key) ?? [];
+    this.#uses.set(key, uses);
+    let use = uses.find((one) => one.row === row);
+    if (use === undefined) {
+      for (const other of uses) {
+        const isKnown = session !== null && (this.#isRecorded(other) || other.sessions.has(session));
+        if (!exempt('unrecordedInsert', !isKnown))
+          oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
+      }
+      use = { row, entries: new Set(), sessions: new Set() };
+      uses.push(use);
+    }
+    const before = this.#keys.get(row);
+    if (session !== null && before !== undefined && before.key !== key && this.#isRecorded(before.use))
+      if (!this.#mayLookNew(row))
+        oracle.broken('a redelivery has another idempotency key', `${nameOf(row)}: ${before.key}, ${key}`);
+    use.entries.add(entryName(event));
+    if (session === null) return;
+    if (event.transaction.id === row.transaction) use.sessions.add(session);
+    this.#keys.set(row, { key, use });
+  }
+
+  /** The pipeline has stopped with this message. */
+  stopped(message: string): void {
+    const { oracle, rows } = this.#world;
+    const id = /The id (\S+) of/.exec(message)?.[1];
+    const ofId = rows.filter((row) => row.id === id);
+    const isSettledOn = (row: Row): boolean => {
+      const use = this.#keys.get(row)?.use;
+      return use !== undefined && this.#isRecorded(use);
+    };
+    if (ofId.length < 2 || ofId.every(isSettledOn))
+      if (!exempt('unacceptedReformat', this.#world.wereTextsRestored || this.#world.hasUnaccepted))
+        oracle.broken('a redelivery stops the pipeline', message);
+  }
+
+  #mayLookNew(row: Row): boolean {
+    const world = this.#world;
+    return (
+      exempt('unacceptedReformat', world.wereTakenForNew) || exempt('undeletedRow', world.mayBeForgotten(row))
+    );
+  }
+
+  #isRecorded({ entries }: Use): boolean {
+    return !entries.isDisjointFrom(this.#recorded);
+  }
+}
+
+function entryName({ id, transaction }: Pick<OutboxEvent, 'id' | 'transaction'>): string {
+  return `${id} ${transaction.id} ${transaction.commitTime}`;
+}
