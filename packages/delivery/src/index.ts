@@ -69,7 +69,7 @@ export type { ThreadsOptions, ThreadsStatus } from './config/threads.js';
 export { TypeList } from './config/type-list.js';
 export { MAX_TIMEOUT, validated } from './config/validation.js';
 export { configure } from './configure.js';
-export { discardedAmong, discardMarksOf, mayBeEventOf } from './dead-letters/discard-marks.js';
+export { discardedAmong, discardMarksOf, insertMarkOf, mayBeEventOf } from './dead-letters/discard-marks.js';
 export {
   checksumOf,
   differs,

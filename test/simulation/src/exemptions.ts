@@ -22,7 +22,7 @@ export const EXEMPTIONS = {
   unrecordedInsert: {
     page: 'docs/guides/verify.md',
     sentence: 'An id is not known to be used if both the log and the history have lost its event.',
-    neededBy: ['recovery', 0],
+    neededBy: ['recovery', 'a failover takes the history back with the outbox, and its ids are taken again'],
   },
   placeOfRepair: {
     page: 'docs/reference/replays.md',

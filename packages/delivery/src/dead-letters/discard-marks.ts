@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import {
+  recordedTimeOf,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type DiscardedEvent,
@@ -29,7 +30,14 @@ export function discardMarksOf(
   letter: DeadLetter | undefined,
 ): DiscardedEvent[] {
   const traits = letter === undefined ? [] : [...traitsOfLetter(letter), HAS_TRAITS];
-  return [...traits.map((trait) => traitMarkOf({ id, key }, trait)), { id, key }];
+  const exact = letter === undefined ? [] : [insertMarkOf({ id, key }, letter.event.transaction)];
+  return [...exact, ...traits.map((trait) => traitMarkOf({ id, key }, trait)), { id, key }];
+}
+
+/** The mark that tells apart the inserts of a reused id, which can share every trait. Releases up to 0.7.0 wrote none. */
+export function insertMarkOf(event: DiscardedEvent, transaction: Transaction): DiscardedEvent {
+  const time = Date.parse(recordedTimeOf(transaction));
+  return traitMarkOf(event, `in ${transaction.id} ${String(transaction.ordinal)} ${String(time)}`);
 }
 
 /**

@@ -224,6 +224,8 @@ const rowCounts = z.object({
   /** The first kept row whose id can be reused, and whether any such row has the whole fingerprint of its record. Since 0.8.0. */
   firstKept: text.optional(),
   hasIdentical: z.boolean().optional(),
+  /** A row that fits a record from before its id was reused. Since 0.8.0. */
+  outdated: text.optional(),
 });
 const check = z.object({ subject: text, at: number, counts: rowCounts });
 /**

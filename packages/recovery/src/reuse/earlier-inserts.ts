@@ -38,7 +38,7 @@ export function serverIn({ identity }: Pick<HistorySpan, 'identity'>): number {
 
 /** By `nameOf`, the inserts of those of the events' ids that are known to be reused. */
 export function storedInserts(
-  { lists, pipeline }: Records,
+  { lists, pipeline }: Pick<Records, 'lists' | 'pipeline'>,
   events: readonly OutboxEvent[],
 ): Promise<Map<string, readonly Insert[]>> {
   return firstItems(lists, pipeline, INSERTS, [...new Set(events.map(nameOf))]);

@@ -3,14 +3,18 @@ import {
   question,
   resetting,
   strandline,
+  type HistoryEntry,
   type IdListStore,
+  type OutboxEvent,
+  type RememberedId,
   type Remedy,
   type RemedyLike,
 } from '@strandline/core';
 import { PipelineError, type PipelineConfig } from '@strandline/delivery';
-import { listsOf } from '../history/notes.js';
+import { listsOf, type HistoryNotes } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';
 import { REUSE, type Reuse } from '../ledger/records.js';
+import { integerOf } from '../support/id-runs.js';
 
 type ReuseAnswer = NonNullable<Reuse['answer']>['is'];
 
@@ -59,4 +63,22 @@ export async function answerReuses(lists: IdListStore, pipeline: string, is: Reu
         { ...reuse, answer: { is, at: Math.max(Date.now(), reuse.committedAt) } },
         name,
       );
+}
+
+/** Returns a test of whether a record precedes a reuse of its id, so that a row which fits it may be a new one all the same. */
+export function outdatedBy(
+  notes: HistoryNotes,
+): (
+  record: Pick<RememberedId, 'stamp'> & Partial<Pick<HistoryEntry, 'transaction'>>,
+  row: OutboxEvent,
+) => boolean {
+  const reuses = notes.all.each(REUSE).flatMap(([, reuse]) => (reuse.answer?.is === 'moved' ? [] : reuse));
+  return ({ stamp, transaction }, row) =>
+    reuses.some(({ table, id: first, upTo, committedAt }) => {
+      const id = table === row.table ? (integerOf(row.id) ?? NaN) : NaN;
+      const time = stamp?.committedAt ?? (Date.parse(transaction?.commitTime ?? '') || 0);
+      return (
+        time < committedAt && id >= (integerOf(first) ?? NaN) && id <= (integerOf(upTo ?? '') ?? Infinity)
+      );
+    });
 }

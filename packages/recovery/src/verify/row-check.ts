@@ -29,6 +29,7 @@ import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import { RecentEntries } from '../coverage/row-order.js';
 import type { RowCounts } from '../ledger/records.js';
+import { outdatedBy } from '../reuse/stops.js';
 import type { CheckProgress } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 
@@ -82,11 +83,13 @@ export class RowCheck {
   /** The keys with a recorded event that a repair will repeat. */
   readonly #repairedKeys = new Set<string>();
   #unsettled: ReadonlySet<string> = new Set();
+  readonly #isOutdated: ReturnType<typeof outdatedBy>;
 
   constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[], lost: LostLog | null) {
     this.#lost = lost;
     this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
     this.#changes = timeline.notes.mappingChanges(context.config.source.keyMapping);
+    this.#isOutdated = outdatedBy(timeline.notes);
     this.#context = context;
     this.#timeline = timeline;
   }
@@ -94,11 +97,12 @@ export class RowCheck {
   /**
    * The id of a row that counts as delivered, and may be a new one. If ids have started over, a new row can equal its record, or
    * have one that lacks a part of its fingerprint. So all rows are in doubt if one has changed, or if none is certainly the same.
+   * So is one that fits a record from before a reuse at which the pipeline has stopped.
    */
   get unsure(): string | null {
     return this.changed.size > 0 || this.counts.hasIdentical !== true
       ? (this.counts.firstKept ?? null)
-      : null;
+      : (this.counts.outdated ?? null);
   }
 
   /** Whether a job that deletes rows by age may have reached those of a gap. Pruning spares them. */
@@ -337,6 +341,8 @@ export class RowCheck {
     for (const [index, record] of records.entries()) {
       const row = rows[index] ?? null;
       if (row === null) continue;
+      if (this.#isOutdated(record, row) && !differs(record, row, this.#changes))
+        this.counts.outdated ??= row.id;
       if (isIdentical(record, row)) this.#keep(row, true);
       else if (differs(record, row, this.#changes)) others.set(record, row);
       else this.#keep(row, false);

@@ -9,6 +9,7 @@ import { pruning } from './found/pruning.js';
 import { reformatted } from './found/reformatted.js';
 import { repairs } from './found/repairs.js';
 import { replays } from './found/replays.js';
+import { reusedIds } from './found/reused-ids.js';
 import type { Found } from './found/notation.js';
 
 /** Minimized schedules that have failed before, or that few seeds reach. They stay the same when the drawing changes. */
@@ -17,6 +18,7 @@ export const found: readonly Found[] = [
   ...failovers,
   ...moves,
   ...deletedRows,
+  ...reusedIds,
   ...parkedKeys,
   ...pruning,
   ...replays,

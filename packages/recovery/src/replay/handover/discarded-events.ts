@@ -11,6 +11,7 @@ import {
   discardedAmong,
   discardMarksOf,
   differs,
+  insertMarkOf,
   isLogPosition,
   recordedPosition,
   repairOf,
@@ -19,6 +20,9 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { entryOf, pairOf } from '../../history/entries.js';
+import { listsOf } from '../../history/notes.js';
+import { storedInserts } from '../../reuse/earlier-inserts.js';
+import { isSameRecord, nameOf as insertsOf } from '../../reuse/inserts.js';
 import { isSnapshotRow, SnapshotInserts } from './snapshot-inserts.js';
 import { hasPredecessor } from '../reading/unclear-discards.js';
 
@@ -86,7 +90,24 @@ export class DiscardedEvents {
     const discarded = new Set(
       [...found].flatMap(([{ event, isLater }, isCertain]) => (!isCertain && isLater ? [] : event)),
     );
+    for (const event of await this.#ofOtherInserts([...discarded])) discarded.delete(event);
     return events.filter((event) => !discarded.has(event));
+  }
+
+  /** Those of the events whose id is reused, and whose marks were made for another of its inserts. */
+  async #ofOtherInserts(events: readonly OutboxEvent[]): Promise<OutboxEvent[]> {
+    const [lists, pipeline] = [listsOf(this.#config), storedAs(this.#config)];
+    const stored = lists && (await storedInserts({ lists, pipeline }, events));
+    const others: OutboxEvent[] = [];
+    for (const event of events) {
+      const inserts = stored?.get(insertsOf(event)) ?? [];
+      const own = inserts.find(({ transaction }) => isSameRecord(transaction, event.transaction));
+      if (own === undefined) continue;
+      const marks = inserts.map(({ transaction, reuse }) => ({ ...insertMarkOf(event, transaction), reuse }));
+      const marked = await this.#marked(pipeline, marks);
+      if (marked.length > 0 && marked.every(({ reuse }) => reuse !== own.reuse)) others.push(event);
+    }
+    return others;
   }
 
   /**

@@ -1,0 +1,57 @@
+import { commit, scenario, type Found } from './notation.js';
+
+/** Ids that come again for other inserts. */
+export const reusedIds: readonly Found[] = [
+  {
+    name: 'a table is truncated twice, and the offset is then moved back over both',
+    scenario: scenario(
+      1,
+      { log: 'binlog', samePayloads: true },
+      {
+        commits: [commit(100, 'abc'), commit(700, 'ab'), commit(1_700, 'abca')],
+        faults: [
+          { at: 600, kind: 'reuse ids', down: 0 },
+          { at: 1_600, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [{ at: 3_000, kind: 'offset back' }],
+      },
+    ),
+  },
+  {
+    name: 'ids come again after the history has forgotten them',
+    scenario: scenario(
+      1,
+      { log: 'slot', expires: true, deletesRows: true },
+      {
+        commits: [commit(100, 'ab'), commit(6_100, 'ab')],
+        faults: [{ at: 6_000, kind: 'reuse ids', down: 50 }],
+      },
+    ),
+  },
+  {
+    name: 'a failover takes the history back with the outbox, and its ids are taken again',
+    scenario: scenario(
+      1,
+      { log: 'binlog', sharedStore: true },
+      {
+        commits: [commit(100, 'a'), commit(700, 'b'), commit(1_500, 'c')],
+        faults: [{ at: 1_200, kind: 'failover', down: 0, lag: 600 }],
+      },
+    ),
+  },
+  ...[false, true].map((expires) => ({
+    name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
+    scenario: scenario(
+      1,
+      { log: 'binlog', expires },
+      {
+        commits: [commit(550, 'a'), commit(1_600, 'a')],
+        commands: [{ at: 500, kind: 'offset forward' }],
+        faults: [
+          { at: 1_500, kind: 'reuse ids', down: 0 },
+          { at: 6_000, kind: 'failover', down: 0, lag: 4_800 },
+        ],
+      },
+    ),
+  })),
+];
