@@ -1,7 +1,6 @@
 import { EventEmitter, once } from 'node:events';
 import { CALL_RECORD, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
-import type { Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
 import { context, InboxDatabase, outboxEvent } from '../shared/inbox-database.js';
@@ -85,8 +84,6 @@ const CASES: Readonly<Record<string, readonly Delivery[]>> = {
 
 describe.each(databaseKinds)('%s', (kind) => {
   const truncate = `truncate table outbox${kind === 'postgres' ? ' restart identity' : ''}`;
-  const doubtsOf = async (pipeline: Pipeline, accept = false): Promise<string[]> =>
-    (await pipeline.verify({ accept })).doubts.map(({ code }) => code);
 
   test('an inbox tells a new row with an old id from a redelivery', async () => {
     await using database = await InboxDatabase.create(kind);
@@ -133,7 +130,7 @@ describe.each(databaseKinds)('%s', (kind) => {
     expect(calls).toBe(0);
   });
 
-  test('after TRUNCATE an inbox applies equal rows once, and verify has a doubt until it is accepted', async () => {
+  test('after TRUNCATE an inbox applies equal rows once, when an operator has called them new', async () => {
     await using database = await InboxDatabase.create(kind);
     await using stage = await HistoryStage.create(kind);
     const applied: string[] = [];
@@ -147,44 +144,12 @@ describe.each(databaseKinds)('%s', (kind) => {
     await stage.sql(truncate);
     await stage.insert('a', 'a', 'b', 'c');
 
-    const second = await stage.start({ handle });
-    await waitUntil('all are handled', () => stage.handled.length === 7);
-    await second.stop();
-    expect(applied.toSorted()).toEqual(['1', '1', '2', '2', '3', '3', '4']);
-    const warnings = stage.log.lines.filter(({ message }) => message.includes('after TRUNCATE'));
-    expect(warnings).toMatchObject([{ level: 'warn' }]);
-    expect(await stage.define().verify()).toMatchObject({
-      verdict: 'unknown',
-      doubts: [{ code: 'reused-ids' }],
+    await expect((await stage.start({ handle })).finished).rejects.toMatchObject({
+      code: 'HISTORY_IDS_REUSED',
     });
-    expect(await doubtsOf(stage.define(), true)).toEqual([]);
-
-    // Ids that go on colliding bring the doubt back, and the remedy ends that.
-    await stage.sql(truncate);
-    await stage.deliver(['d'], { handle });
-    expect(await doubtsOf(stage.define())).toEqual(['reused-ids']);
-    await doubtsOf(stage.define(), true);
-    await stage.sql(
-      kind === 'postgres'
-        ? "select setval(pg_get_serial_sequence('outbox', 'id'), 4)"
-        : 'alter table outbox auto_increment = 5',
-    );
-    await stage.deliver(['e'], { handle });
-    expect(await stage.define().verify()).toMatchObject({ verdict: 'complete' });
-  });
-
-  test('ids that commit out of order, and events that are read again, raise no doubt', async () => {
-    await using stage = await HistoryStage.create(kind);
-    await stage.deliver(['a']);
-    const before = stage.savedOffset(stage.name);
-    for (const id of ['9', '5', '7']) await stage.outbox.insert([{ id, key: id }]);
-    await stage.outbox.insert([{ id: '20', key: 'b' }]);
-    const pipeline = await stage.start();
-    await stage.untilHandled(['5', '7', '9', '20']);
-    await pipeline.stop();
-    // Postgres has released that part of the log.
-    if (kind !== 'postgres') await stage.define().offset.set({ position: before?.watermark ?? '' });
-    await stage.deliver(['c']);
-    expect(await stage.define().verify()).toMatchObject({ verdict: 'complete', doubts: [] });
+    await stage.define().verify({ acceptReused: 'new' });
+    await stage.start({ handle });
+    await waitUntil('all are handled', () => stage.handled.length === 7);
+    expect(applied.toSorted()).toEqual(['1', '1', '2', '2', '3', '3', '4']);
   });
 });

@@ -1,0 +1,210 @@
+import { databaseKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { PermanentError, type HandlerContext, type OutboxEvent, type Pipeline } from 'strandline';
+import { describe, expect, test } from 'vitest';
+import { HistoryStage } from '../shared/history-stage.js';
+
+/** A pipeline whose handler notes the idempotency key of each call, and fails for the keys in `failing`. */
+class Shop implements AsyncDisposable {
+  readonly keys: string[] = [];
+  readonly failing = new Set<string>();
+  readonly handle = (event: OutboxEvent, ctx: HandlerContext): void => {
+    // Without the pipeline, the environment and the table.
+    this.keys.push(ctx.idempotencyKey.split('/').at(-1) ?? '');
+    if (this.failing.has(event.key)) throw new PermanentError('poison');
+  };
+
+  private constructor(readonly stage: HistoryStage) {}
+
+  static async create(kind: DatabaseKind): Promise<Shop> {
+    return new Shop(await HistoryStage.create(kind));
+  }
+
+  start(): Promise<Pipeline> {
+    return this.stage.start({ handle: this.handle, concurrency: 1 });
+  }
+
+  /** Each row is a transaction, and has the key `k` and its id. Rows with one id are equal. */
+  async insert(...ids: number[]): Promise<void> {
+    for (const id of ids)
+      await this.stage.outbox.insert([{ id: String(id), key: `k${String(id)}`, payload: '{}' }]);
+  }
+
+  async untilCalls(count: number): Promise<void> {
+    await waitUntil(`there are ${String(count)} calls`, () => this.keys.length >= count);
+  }
+
+  /** The keys of a replay from a position. */
+  async replayedKeys(position: string): Promise<string[]> {
+    const { length } = this.keys;
+    await using pipeline = this.stage.define({ concurrency: 1 });
+    await (
+      await pipeline.replay({ handler: this.handle, from: { position } })
+    ).finished;
+    return this.keys.slice(length);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stage[Symbol.asyncDispose]();
+  }
+}
+
+const reused = (id: number): string => expect.stringMatching(`^${String(id)}:[\\da-f]{12}$`) as string;
+
+function stopsAt(pipeline: Pipeline, id: number): Promise<void> {
+  return expect(pipeline.finished).rejects.toMatchObject({
+    code: 'HISTORY_IDS_REUSED',
+    message: expect.stringContaining(`The id ${String(id)} of`) as string,
+  });
+}
+
+describe.each(databaseKinds)('on %s', (kind) => {
+  test('equal rows after TRUNCATE stop the pipeline, and one answer gives them new keys', async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    const first = await shop.start();
+    await shop.insert(1, 2, 4);
+    await stage.sql('truncate table outbox');
+    await shop.insert(2, 1, 3, 4, 5);
+    await stopsAt(first, 2);
+    expect(shop.keys).toEqual(['1', '2', '4']);
+
+    // Neither a restart nor the acceptance of other doubts gets past it.
+    expect(await stage.define().verify({ accept: true })).toMatchObject({
+      verdict: 'unknown',
+      doubts: [{ code: 'reused-ids' }],
+      remedy: expect.stringMatching(/--accept-reused[^]*setup --reset/) as string,
+    });
+    await stopsAt(await shop.start(), 2);
+
+    expect(await stage.define().verify({ acceptReused: 'new' })).toMatchObject({ verdict: 'complete' });
+    const second = await shop.start();
+    await shop.untilCalls(8);
+    expect(shop.keys.slice(3)).toEqual([reused(2), reused(1), '3', reused(4), '5']);
+
+    await stage.sql('truncate table outbox');
+    await shop.insert(2);
+    await stopsAt(second, 2);
+    await stage.define().verify({ acceptReused: 'new' });
+    await shop.start();
+    await shop.untilCalls(9);
+    expect(new Set(shop.keys).size).toBe(9);
+  });
+
+  test('a dead letter, a replay and a redelivery have the key of the first call', async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    const options = { handle: shop.handle, history: { payloads: true } };
+    const first = await stage.start(options);
+    await shop.insert(1);
+    await shop.untilCalls(1);
+    await stage.sql('truncate table outbox');
+    shop.failing.add('k1');
+    await shop.insert(1);
+    await stopsAt(first, 1);
+    const position = stage.savedOffset(stage.name)?.watermark ?? '';
+    await stage.define().verify({ acceptReused: 'new' });
+    const second = await stage.start(options);
+    await shop.untilCalls(2);
+    await second.stop();
+
+    shop.failing.clear();
+    const third = await stage.start(options);
+    await third.deadLetters?.retry({ state: 'waiting' });
+    await shop.untilCalls(3);
+    await third.stop();
+    const [plain, key] = shop.keys;
+    expect(shop.keys).toEqual(['1', reused(1), key]);
+
+    const replayed: string[] = [];
+    const handler = (_: OutboxEvent, ctx: HandlerContext): number =>
+      replayed.push(ctx.idempotencyKey.split('/').at(-1) ?? '');
+    await stage.replay({ from: 'earliest', handler }, options);
+    expect(replayed).toEqual([plain, key]);
+
+    // Postgres has released that part of the log.
+    if (kind === 'postgres') return;
+    await stage.define(options).offset.set({ position });
+    await stage.start(options);
+    await shop.untilCalls(4);
+    expect(shop.keys.at(-1)).toBe(key);
+  });
+
+  test('ids that commit out of order, also across a restart, are no reuse', async () => {
+    await using shop = await Shop.create(kind);
+    const first = await shop.start();
+    await shop.insert(9, 5, 7);
+    await shop.untilCalls(3);
+    await first.stop();
+    await shop.insert(6, 20, 8);
+    await shop.start();
+    await shop.untilCalls(6);
+    expect(shop.keys).toEqual(['9', '5', '7', '6', '20', '8']);
+  });
+
+  test('moved rows are left out until the answer, and a later one stops the pipeline again', async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    // The log has a move between partitions as a deletion and an insert.
+    const move = async (id: number): Promise<void> => {
+      await stage.sql(`delete from outbox where id = ${String(id)}`);
+      await shop.insert(id);
+    };
+    const first = await shop.start();
+    await shop.insert(1, 2);
+    await move(1);
+    await stopsAt(first, 1);
+    await move(2);
+    await shop.insert(3);
+    await move(3);
+    await stage.define().verify({ acceptReused: 'moved' });
+
+    await stage.sql('delete from outbox where id = 2');
+    await stage.outbox.insert([{ id: '2', key: 'other', payload: '{}' }]);
+    await stopsAt(await shop.start(), 2);
+    expect(shop.keys).toEqual(['1', '2', '3']);
+    // A row of another key is no moved row.
+    expect(await stage.define().verify({ acceptReused: 'moved' })).toMatchObject({ verdict: 'unknown' });
+    await stage.define().verify({ acceptReused: 'new' });
+    await shop.start();
+    await shop.untilCalls(4);
+    expect(shop.keys).toEqual(['1', '2', '3', reused(2)]);
+  });
+});
+
+test('a replay of the binlog leaves out a moved row, and does not take a new one for a discarded event', async () => {
+  await using shop = await Shop.create('mariadb');
+  const { stage } = shop;
+  const first = await shop.start();
+  const position = first.status().watermark ?? '';
+  await first.stop();
+  const second = Math.floor(Date.now() / 1_000);
+  const insert = async (id: number, payload = '{}'): Promise<void> => {
+    await using session = await stage.outbox.session();
+    // All rows commit in one second.
+    await session.run(`set timestamp = ${String(second)}`);
+    await session.run(`delete from outbox where id = ${String(id)}`);
+    await session.run(`insert into outbox values (${String(id)}, 'k${String(id)}', '${payload}', '', 0)`);
+  };
+  for (const id of [2, 2]) await insert(id);
+  await stopsAt(await shop.start(), 2);
+  await stage.define().verify({ acceptReused: 'moved' });
+
+  shop.failing.add('k1');
+  await insert(1);
+  const live = await shop.start();
+  await waitUntil('it is parked', () => live.status().settled === 1);
+  await live.deadLetters?.discard('k1');
+  shop.failing.clear();
+  await insert(1, '[]');
+  await stopsAt(live, 1);
+  await stage.define().verify({ acceptReused: 'new' });
+  const last = await shop.start();
+  await shop.untilCalls(3);
+  await last.stop();
+
+  expect(await shop.replayedKeys(position)).toEqual(['2', '1', reused(1)]);
+  // A replay passes over the failure of a discarded event, and stops at any other.
+  shop.failing.add('k1');
+  await expect(shop.replayedKeys(position)).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
+  expect(shop.keys.slice(-2)).toEqual(['1', reused(1)]);
+});
