@@ -1,11 +1,10 @@
 import type { StrandlineError } from '@strandline/core';
 import { startMariadb, startMysql, startReplica, withConnection } from '@strandline/servers';
 import { databaseKinds, TcpProxy, waitUntil, type DatabaseKind } from '@strandline/test-kit';
-import type mysql from 'mysql2/promise';
-import pg from 'pg';
-import { inbox, PermanentError, route, type Handler, type InboxAdapter, type Pipeline } from 'strandline';
+import type pg from 'pg';
+import { PermanentError, route, type Handler, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
-import { mysql2Adapter } from '../shared/inbox-adapters.js';
+import { adapterInbox } from '../shared/inbox-adapters.js';
 import { InboxDatabase } from '../shared/inbox-database.js';
 import { append, HANDLERS, Shop } from '../shared/inbox-shop.js';
 import { Cluster } from '../shared/postgres-cluster.js';
@@ -14,37 +13,8 @@ import { run } from '../shared/postgres-deployment.js';
 /** The shortest that there is. */
 const KEEP = 1_000;
 
-function pgAdapter(pool: pg.Pool): InboxAdapter<pg.PoolClient> {
-  return {
-    runSql: (client, sql) => client.query(sql),
-    async transaction(work) {
-      const client = await pool.connect();
-      try {
-        await client.query('BEGIN');
-        await work(client);
-        await client.query('COMMIT');
-      } catch (error) {
-        await client.query('ROLLBACK');
-        throw error;
-      } finally {
-        client.release();
-      }
-    },
-  };
-}
-
 function throughAdapter({ db }: Shop): object {
-  const { pool } = db.open(5);
-  const table = `${db.isPostgres ? 'public' : new URL(db.url).pathname.slice(1)}.strandline_inbox`;
-  const adapter: InboxAdapter<pg.PoolClient> | InboxAdapter<mysql.PoolConnection> =
-    pool instanceof pg.Pool ? pgAdapter(pool) : mysql2Adapter(pool);
-  return {
-    handle: inbox(
-      adapter as InboxAdapter<pg.PoolClient>,
-      (tx, event, ctx) => append(db.wrap(tx), event, ctx),
-      { table },
-    ),
-  };
+  return { handle: adapterInbox(db, append) };
 }
 
 async function stopOf(pipeline: Pipeline): Promise<StrandlineError> {

@@ -1,5 +1,7 @@
 import type mysql from 'mysql2/promise';
-import type { InboxAdapter } from 'strandline';
+import pg from 'pg';
+import { inbox, type InboxAdapter } from 'strandline';
+import type { Handle, InboxDatabase, TestEffect } from './inbox-database.js';
 
 export type Run = (sql: string) => Promise<unknown>;
 
@@ -71,4 +73,32 @@ export async function sessionOf(run: Run): Promise<string | undefined> {
   await run('SET TRANSACTION READ WRITE');
   const rows = await run("SELECT CONCAT('autocommit ', @@autocommit + 0, ', ', @@completion_type) AS found");
   return /autocommit \d, \w+/.exec(JSON.stringify(rows))?.[0];
+}
+
+function pgAdapter(pool: pg.Pool): InboxAdapter<pg.PoolClient> {
+  return {
+    runSql: (client, sql) => client.query(sql),
+    async transaction(work) {
+      const client = await pool.connect();
+      try {
+        await client.query('BEGIN');
+        await work(client);
+        await client.query('COMMIT');
+      } catch (error) {
+        await client.query('ROLLBACK');
+        throw error;
+      } finally {
+        client.release();
+      }
+    },
+  };
+}
+
+/** An inbox that sends the statements of an ORM's, with its table where a pool's would be. */
+export function adapterInbox(db: InboxDatabase, effect: TestEffect): Handle {
+  const { pool } = db.open(5);
+  const table = `${db.isPostgres ? 'public' : new URL(db.url).pathname.slice(1)}.strandline_inbox`;
+  return pool instanceof pg.Pool
+    ? inbox(pgAdapter(pool), (tx, event, ctx) => effect(db.wrap(tx), event, ctx), { table })
+    : inbox(mysql2Adapter(pool), (tx, event, ctx) => effect(db.wrap(tx), event, ctx), { table });
 }

@@ -3,7 +3,8 @@ import { CALL_RECORD, type HandlerContext, type OutboxEvent } from '@strandline/
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
-import { context, InboxDatabase, outboxEvent } from '../shared/inbox-database.js';
+import { adapterInbox } from '../shared/inbox-adapters.js';
+import { context, InboxDatabase, increment, outboxEvent } from '../shared/inbox-database.js';
 
 /** Commit times before and after the inbox writes its records. */
 const LONG_AGO = '2020-01-01T00:00:00.000000Z';
@@ -153,3 +154,23 @@ describe.each(databaseKinds)('%s', (kind) => {
     expect(applied.toSorted()).toEqual(['1', '1', '2', '2', '3', '3', '4']);
   });
 });
+
+test.each(databaseKinds)(
+  "%s: an inbox whose clock is behind skips an event that comes again from another server's log",
+  async (kind) => {
+    await using db = await InboxDatabase.create(kind);
+    const inPipeline = (outboxServer: string): HandlerContext => {
+      const witnesses = { due: () => ({ key: null, witnesses: [] }), add: () => undefined };
+      return Object.assign(context(), { [CALL_RECORD]: { outboxServer, eventsOf: 'shop', witnesses } });
+    };
+    const commitTime = new Date(Date.now() + 3_600_000).toISOString();
+    const effect = increment(db.isPostgres);
+    for (const [id, handle] of [db.handler(effect), adapterInbox(db, effect)].entries()) {
+      const deliver = (transaction: string, server: string): Promise<void> =>
+        handle({ ...logged(transaction, 'same', commitTime), id: String(id + 1) }, inPipeline(server));
+      await deliver('7', 'a');
+      await deliver('107', 'b');
+    }
+    expect(await db.counter('k')).toBe(2);
+  },
+);

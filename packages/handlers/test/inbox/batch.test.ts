@@ -14,7 +14,7 @@ function memoryInbox(committed: string[]): Inbox<string[]> {
     return Promise.resolve({
       pooled: null,
       run: (effect) => effect(tx),
-      record: () => Promise.resolve({ existing: [], existingAlso: [], related: [] }),
+      record: () => Promise.resolve({ existing: [], existingAlso: [], related: [], lacking: [] }),
       commit: () => done().then(() => void committed.push(...tx)),
       rollback: () => Promise.resolve(false),
       restore: done,

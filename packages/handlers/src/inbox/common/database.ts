@@ -15,6 +15,8 @@ export interface InboxRecords {
   readonly hasOrigins?: boolean;
   /** The digests of records that must exist already, sorted. */
   readonly witnesses?: readonly string[];
+  /** Milliseconds to add to the database's time, so that no record is older than the commit of its event. */
+  readonly lead?: number;
 }
 
 /** What the table held before a transaction's inserts. */

@@ -356,7 +356,8 @@ export class Inbox<Tx> {
     required: Requirement | null,
     ctx: HandlerContext,
   ): Promise<Recorded | Lacking> {
-    const found = await connection.record({ ...records, witnesses: required?.digests ?? [] }, live, ctx);
+    const { digests: witnesses = [], lead = 0 } = required ?? {};
+    const found = await connection.record({ ...records, witnesses, lead }, live, ctx);
     const { existing, existingAlso, related, lacking } = found;
     if (lacking.length > 0) return { lacking };
     let fresh = events;

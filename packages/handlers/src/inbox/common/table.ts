@@ -29,6 +29,8 @@ export interface TableDialect {
   readonly database: string;
   /** An expression for the name of the database. It is empty where the table's own name includes that. */
   readonly databaseName: string;
+  /** An expression for the time that a record gets. */
+  readonly now: string;
   ddl(table: TableName): string[];
   /** What is wrong with the table's definition. Null if it is right, and undefined if there is no such table. */
   problemOf(sql: Sql, table: TableName): Promise<string | null | undefined>;

@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import {
   callRecordOf,
+  CLOCK_TOLERANCE,
   type DueWitnesses,
   type HandlerContext,
   type OutboxEvent,
@@ -39,6 +40,8 @@ const MAX_FOUND = 64;
 interface Identity extends Pick<Witness, 'inbox' | 'home'> {
   /** The witnesses up to this time are known to have expired. */
   expiredUntil: number;
+  /** Milliseconds by which the database's clock is ahead of this process's, at least. Unknown in a replay. */
+  readonly clock?: number;
 }
 
 /** What one transaction requires. */
@@ -49,6 +52,8 @@ export interface Requirement {
   readonly due: DueWitnesses;
   readonly digests: readonly string[];
   readonly at: number;
+  /** As in `InboxRecords`. An origin record that is older than its event would make a redelivery pass for a new event. */
+  readonly lead: number;
 }
 
 /** A transaction's events, and what it has found of them. */
@@ -94,7 +99,14 @@ export class WitnessCheck {
     const digests = new Set(
       witnesses.flatMap(({ digest, at }) => (at > identity.expiredUntil ? digest : [])),
     );
-    return { name, identity, due: { key: all.key, witnesses }, digests: [...digests].sort(), at: Date.now() };
+    const at = Date.now();
+    const newest = events.reduce(
+      (time, { transaction }) => Math.max(time, Date.parse(transaction.commitTime)),
+      0,
+    );
+    const behind = newest - at - (identity.clock ?? Infinity);
+    const lead = behind > CLOCK_TOLERANCE / 2 ? behind : 0;
+    return { name, identity, lead, due: { key: all.key, witnesses }, digests: [...digests].sort(), at };
   }
 
   /** Tells the pipeline of a transaction that has committed. */
@@ -173,8 +185,9 @@ export class WitnessCheck {
   async #identify(name: string, earlier: readonly Pick<Witness, 'inbox' | 'home'>[]): Promise<void> {
     const { dialect, name: table } = await this.#database.table();
     const select = `SELECT ${dialect.databaseName} AS db, (SELECT ${dialect.milliseconds('recorded_at')} FROM ${table}
-      WHERE inbox = ${dialect.literal(idName(name))} AND event = ${dialect.bytes(ZEROS)}) AS id`;
-    const [[database = '', stored = ''] = []] = await this.#sql(select);
+      WHERE inbox = ${dialect.literal(idName(name))} AND event = ${dialect.bytes(ZEROS)}) AS id, ${dialect.milliseconds(dialect.now)} AS ms`;
+    const [[database = '', stored = '', now] = []] = await this.#sql(select);
+    const clock = Number(now) - Date.now();
     const home = crc32(JSON.stringify([database, table, name])).toString(36);
     let inbox = stored || (earlier.findLast((one) => one.home === home)?.inbox ?? String(randomInt(IDS)));
     if (stored === '')
@@ -184,7 +197,7 @@ export class WitnessCheck {
         if (inbox === '') throw error;
       });
     if (this.#identities.get(name)?.inbox !== inbox)
-      this.#identities.set(name, { inbox, home, expiredUntil: 0 });
+      this.#identities.set(name, { inbox, home, clock, expiredUntil: 0 });
   }
 
   async #insertion(name: string, id: number): Promise<string> {

@@ -9,6 +9,7 @@ import {
   firstsOf,
   insertRecords,
   refuseMarked,
+  withLead,
   type RecordSession,
 } from '../statements/mysql-records.js';
 import { isReadOnly, literal } from '../statements/mysql-send.js';
@@ -97,7 +98,7 @@ export class MysqlSession implements OrmSession {
     const [server, id, autocommit = '1', began = '', readOnly = '0'] = await identify(this.sql, this.orm);
     this.server = server ?? null;
     this.#id = Number(id);
-    this.#records = { ...this.#records, now: literal(began) };
+    this.#records = withLead({ ...this.#records, now: literal(began) }, records);
     const found = await this.insert(records, also);
     this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
     if (this.#inserted.digests.length === 0) return found;

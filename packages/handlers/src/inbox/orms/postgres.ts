@@ -22,7 +22,7 @@ import {
   OPEN_GUARD,
   TRIP_GUARD,
 } from '../common/postgres-guard.js';
-import { deleteRecords, selectRelated } from '../statements/postgres-records.js';
+import { deleteRecords, postgresNow, selectRelated } from '../statements/postgres-records.js';
 import { POSTGRES_TABLE } from '../statements/postgres-table.js';
 import type { Sql } from '../common/sql.js';
 
@@ -118,7 +118,7 @@ class PostgresSession implements OrmSession {
 
   async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)
-      SELECT $1::text, decode(digest, 'hex'), statement_timestamp() FROM unnest(string_to_array($2::text, ',')) AS digest
+      SELECT $1::text, decode(digest, 'hex'), ${postgresNow(records.lead)} FROM unnest(string_to_array($2::text, ',')) AS digest
       ON CONFLICT (inbox, event) DO NOTHING RETURNING encode(event, 'hex') AS digest`;
     const insertedAlso =
       also &&

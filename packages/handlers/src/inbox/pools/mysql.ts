@@ -23,6 +23,7 @@ import {
   insertRecords,
   refuseMarked,
   selectExisting,
+  withLead,
   type RecordSession,
 } from '../statements/mysql-records.js';
 import { fenceMysql } from './fence.js';
@@ -142,7 +143,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
       sql: (text) => sqlOn(this.driverConnection.promise())(text),
       send: (text) => send(this.driverConnection, text),
       restart: 'ROLLBACK',
-      now: 'UTC_TIMESTAMP(6)',
+      now: MYSQL_TABLE.now,
       marksAtOnce: false,
     };
   }
@@ -154,7 +155,7 @@ class MysqlInboxConnection implements InboxConnection<PoolConnection>, PooledCon
     if (!this.needsRestore)
       await send(this.driverConnection, 'SET @strandline_autocommit = @@autocommit, autocommit = 0');
     this.needsRestore = true;
-    const found = await insertRecords(this.#session, records, also);
+    const found = await insertRecords(withLead(this.#session, records), records, also);
     this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
     this.#marked = NO_RECORDS.digests;
     this.#savepoint.begin(this.#mark);

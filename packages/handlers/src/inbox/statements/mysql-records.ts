@@ -77,6 +77,13 @@ export async function insertRecords(
   }
 }
 
+/** The session with the `lead` of these records. */
+export function withLead(session: RecordSession, { lead = 0 }: InboxRecords): RecordSession {
+  return lead === 0
+    ? session
+    : { ...session, now: `${session.now} + INTERVAL ${String(lead * 1_000)} MICROSECOND` };
+}
+
 /** As `InboxConnection.unrecord`. Not every library returns the number of deleted rows, so they are counted first. */
 export async function deleteRecords(session: RecordSession, records: InboxRecords): Promise<void> {
   const { inbox, digests } = records;

@@ -28,6 +28,7 @@ export const MYSQL_TABLE: TableDialect = {
   time: (milliseconds) => timeOf(new Date(milliseconds).toISOString()),
   hex: (bytes) => `LOWER(HEX(${bytes}))`,
   milliseconds: (time) => `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ${time}) DIV 1000`,
+  now: 'UTC_TIMESTAMP(6)',
   databaseName: "''",
   database: "CONCAT_WS('', DATABASE(), ' on ', @@hostname, ':', @@port)",
 

@@ -68,14 +68,19 @@ export class PostgresRecords {
     };
   }
 
-  #statement({ inbox, digests }: InboxRecords): string {
+  #statement({ inbox, digests, lead }: InboxRecords): string {
     const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
-    const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, statement_timestamp()`;
+    const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, ${postgresNow(lead)}`;
     if (digests.length <= ONE_EVENT)
       return `${insert} VALUES (${digests.map((digest) => rowOf(bytesOf(digest))).join('), (')})`;
     const offsets = `generate_series(1, ${String(digests.length * DIGEST_BYTES)}, ${String(DIGEST_BYTES)})`;
     return `${insert} SELECT ${rowOf(`substr(${bytesOf(digests.join(''))}, ${offsets}, ${String(DIGEST_BYTES)})`)}`;
   }
+}
+
+/** @param lead as in `InboxRecords` */
+export function postgresNow(lead = 0): string {
+  return `statement_timestamp()${lead === 0 ? '' : ` + interval '${String(lead)} ms'`}`;
 }
 
 /** Null if a record exists. The transaction is then rolled back. */

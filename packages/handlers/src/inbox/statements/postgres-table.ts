@@ -2,7 +2,7 @@ import { postgresLiteral, privateTable, quoteName, quoteTable } from '@strandlin
 import { PRIVILEGES } from '../common/diagnose.js';
 import type { TableName } from '../common/options.js';
 import type { TableDialect } from '../common/table.js';
-import { selectRelated } from './postgres-records.js';
+import { postgresNow, selectRelated } from './postgres-records.js';
 
 const COLUMNS = 'event bytea, inbox text, recorded_at timestamp with time zone';
 
@@ -28,6 +28,7 @@ export const POSTGRES_TABLE: TableDialect = {
   time: (milliseconds) => `'${new Date(milliseconds).toISOString()}'::timestamptz`,
   hex: (bytes) => `encode(${bytes}, 'hex')`,
   milliseconds: (time) => `floor(extract(epoch FROM ${time}) * 1000)::text`,
+  now: postgresNow(),
   databaseName: 'current_database()::text',
   database: "concat(current_database(), ' on ', host(inet_server_addr()), ':', current_setting('port'))",
 
