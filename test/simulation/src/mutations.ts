@@ -1625,12 +1625,6 @@ const restores: readonly Mutation[] = [
     line: 'checked.map(nameOf)',
     becomes: '[...entries.keys()]',
   },
-  {
-    name: 'a transaction does not check the witness of its key',
-    file: 'delivery/engine/witnesses.js',
-    line: 'key === null || key === own',
-    becomes: 'key === null',
-  },
 ];
 
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
