@@ -14,6 +14,7 @@ class Site extends Deployment {
   onGap: 'repair' | 'stop' = 'repair';
   /** Called before each page of rows is read by id. */
   onRead: (ids: number) => void = () => undefined;
+  beforeRead: () => Promise<void> = () => Promise.resolve();
   readonly #cluster = new Cluster('16');
   #server: PostgresServer | null = null;
 
@@ -68,7 +69,8 @@ class Site extends Deployment {
         const outbox = (await open(request)) ?? expect.fail('no outbox');
         const read: OutboxReader['read'] = outbox.read.bind(outbox);
         return Object.assign(outbox, {
-          read: (...args: Parameters<typeof read>) => {
+          read: async (...args: Parameters<typeof read>) => {
+            await this.beforeRead();
             this.onRead(args[0].length);
             return read(...args);
           },
@@ -144,6 +146,26 @@ test('without the privilege for the check, it stops until an operator accepts th
   await site.sql(row(3));
   await site.start();
   await site.delivers(1, 2, 3);
+});
+
+test('a row that is deleted before an automatic repair reaches it stops the repair, until that is accepted', async () => {
+  await using site = await Site.with(SERIAL);
+  await site.dropSlot();
+  await site.sql(row(2), row(3), row(4));
+  // The plan is complete when the offset names it.
+  site.beforeRead = async () => {
+    if (site.offset.watermark.includes('repair')) await site.sql('delete from outbox where id = 3');
+  };
+  await site.start();
+  expect((await site.failure('PIPELINE_LOG_DOUBT')).message).toContain('such as 3');
+  expect(site.ids).toEqual([1]);
+  {
+    await using pipeline = site.define();
+    expect(await pipeline.verify()).toMatchObject({ verdict: 'unknown' });
+    expect(await pipeline.verify({ accept: true })).toMatchObject({ verdict: 'complete' });
+  }
+  await site.start();
+  await site.delivers(1, 2, 4);
 });
 
 test('a repair shows its progress, and the next process continues its comparison', async () => {

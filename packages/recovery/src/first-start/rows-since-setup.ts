@@ -6,12 +6,21 @@ import {
   parseIdentity,
   question,
   strandline,
+  StrandlineError,
+  UNCHECKED_SERVERS,
   type LogReaderRequest,
   type OffsetSeed,
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
-import { loadProgress, PipelineError, repairPosition, type PipelineConfig } from '@strandline/delivery';
+import {
+  loadProgress,
+  PipelineError,
+  problemOf,
+  repairPosition,
+  type PipelineConfig,
+} from '@strandline/delivery';
+import { LogDoubts } from '../coverage/log-doubts.js';
 import { RowOrder } from '../coverage/row-order.js';
 import { applyBoundaries } from '../history/boundaries.js';
 import { HistoryNotes } from '../history/notes.js';
@@ -145,14 +154,20 @@ async function findRows(
     rows: outbox.scan('insertion'),
     log: async (logEnd) => {
       if (join.rows === 0 || start === null) return;
-      const end = await logEnd();
       const from = { after: start.watermark, identity: start.identity };
-      await readIds(
-        await source.reader({ pipeline, signal, log, from }),
-        end,
-        (ids) => join.addKnown('pending', ids),
-        signal,
-      );
+      try {
+        const end = await logEnd();
+        const reader = await source.reader({ pipeline, signal, log, from });
+        await readIds(reader, end, (ids) => join.addKnown('pending', ids), signal);
+      } catch (error) {
+        // A host may withhold the privilege for a second reader. The log then repeats the newest rows of the plan.
+        if (!(error instanceof StrandlineError) || error.code !== 'PG_PRIVILEGE') throw error;
+        await new LogDoubts(context.config).refuse({
+          name: UNCHECKED_SERVERS,
+          problem: problemOf(error),
+          remedy: error,
+        });
+      }
     },
     stored: async () => {
       if (existing === undefined) return;
