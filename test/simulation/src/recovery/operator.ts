@@ -57,6 +57,16 @@ export class Operator {
     );
   }
 
+  /** Follows the remedy for a new server that cannot be checked. If the command fails, the next start asks again. */
+  acceptUnchecked(): void {
+    this.#enqueue(() =>
+      this.#whileStopped(async () => {
+        await verify(this.#world, true);
+        this.#world.service.failure = null;
+      }),
+    );
+  }
+
   /** Follows the remedy of `HISTORY_IDS_REUSED`. If the command fails, the next start asks again. */
   acceptReuse(name: string): void {
     const world = this.#world;

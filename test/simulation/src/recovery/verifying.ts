@@ -52,7 +52,8 @@ export async function verify(world: World, accept = false): Promise<Outcome<Veri
   );
   // The acceptance may be stored although the command fails afterwards.
   if (accept) judgement.accept();
-  if (outcome.kind === 'done') judgement.judge('verify', outcome.value.verdict, outcome.value);
+  if (outcome.kind === 'done' && outcome.value.uncompared === undefined)
+    judgement.judge('verify', outcome.value.verdict, outcome.value);
   return outcome;
 }
 

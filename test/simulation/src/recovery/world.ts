@@ -143,6 +143,12 @@ export class World implements Facts {
         this.operator.acceptReuse(PIPELINE);
         return;
       }
+      // Without a history of the time before the change, nothing can check a new server.
+      if (code === 'PIPELINE_LOG_DOUBT' && error.message.includes('The server has changed')) {
+        if (!this.wasHistoryOff) this.oracle.broken('the pipeline stops needlessly', error.message);
+        this.operator.acceptUnchecked();
+        return;
+      }
       this.faults.reported(code, error.message);
       this.faults.said(error.message);
       const asks = this.hasUnaccepted && error.message.includes('The automatic repair was refused');
