@@ -1,5 +1,6 @@
 import {
   SOURCE_DATABASE,
+  type KeyCollation,
   type Source,
   type SourceDatabase,
   type SourceDefaults,
@@ -36,9 +37,11 @@ export function mysql(options: MysqlSourceOptions): Source {
 }
 
 function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' | 'connection'>): Source {
+  let collation: KeyCollation | null = null;
   const load = async (defaults?: SourceDefaults): Promise<MysqlSource> =>
     new (await import('./source.js')).MysqlSource(
       defaults === undefined ? config : withDefaults(config, defaults),
+      (found) => (collation = found),
     );
   const login = config.connection.settings.options;
   const { database: name = '' } = login;
@@ -67,7 +70,7 @@ function sourceOf(config: MysqlConfig, address: Pick<MysqlSourceOptions, 'url' |
     throwaway: () => sourceOf({ ...config, start: 'now', firstStart: undefined, serverId: null }, address),
   };
   const fold = (config.outbox ?? config.outboxes[0])?.foldKeys === true ? foldKey : undefined;
-  const keyMapping = anyKeyMapping(tableKeyMappings(config, fold));
+  const keyMapping = { ...anyKeyMapping(tableKeyMappings(config, fold)), collation: () => collation };
   const refusedLogin = (): StrandlineError | null => {
     const { refusal } = config.connection.connections;
     return refusal === null ? null : connectError(refusal, config.connection.address);

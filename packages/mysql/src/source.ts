@@ -10,6 +10,7 @@ import {
   type Finding,
   type IdentityMismatch,
   type IdentityRequest,
+  type KeyCollation,
   type LogReader,
   type LogReaderRequest,
   type LogRecovery,
@@ -35,7 +36,7 @@ import {
   type StartRequest,
 } from '@strandline/source-kit';
 import { balancedAddress, mysqlErrorKind, ServerChange, type MysqlClient, type View } from '@strandline/sql';
-import { collationWarning } from './catalog/key-collation.js';
+import { keyCollation } from './catalog/key-collation.js';
 import { inspectServer, readFacts, type ServerFacts, timeWarningOf } from './catalog/server.js';
 import { anchorOf, findSourceTables, ownerServerId, tablesOf } from './catalog/source-tables.js';
 import type { MysqlConfig } from './config/config.js';
@@ -84,8 +85,10 @@ export class MysqlSource implements Source {
   #mayBeBalanced = false;
   /** The server that was last opened, or waited on. */
   #server: string | undefined;
+  readonly #onCollation: (collation: KeyCollation | null) => void;
 
-  constructor(config: MysqlConfig) {
+  constructor(config: MysqlConfig, onCollation: (collation: KeyCollation | null) => void = () => undefined) {
+    this.#onCollation = onCollation;
     this.#config = config;
   }
 
@@ -314,11 +317,6 @@ export class MysqlSource implements Source {
         connector,
         rollbacks,
       };
-      for (const { table, outbox } of tablesOf(live, config)) {
-        const collation = collationWarning(table, outbox);
-        if (collation !== null)
-          live.warnOnce(collation, warning('MYSQL_CONFIG', 'Set foldKeys on the outbox.'));
-      }
       const identity = identityOf(live.facts, live);
       // A standby that was suspended can find the lock granted and already expired. Its dump would evict the new owner's.
       if (standby.waited) await ownership.confirm();
@@ -374,6 +372,7 @@ export class MysqlSource implements Source {
       account: await readAccount(sql),
     }));
     const { label } = anchorOf(tables);
+    this.#onCollation(keyCollation(tablesOf(tables, config)));
     for (const mapped of tablesOf({ ...tables, outboxes: null }, config))
       checkColumns(mapped, config.nullKey);
     const unindexed = tablesOf(tables, config).filter(({ table }) => table.indexedId === undefined);

@@ -142,3 +142,54 @@ describe.each(sourceKinds)('%s: a changed key mapping', (kind) => {
     await shop.start({}, { acceptKeyMapping: /acceptKeyMapping: '(\w+)'/.exec(remedy)?.[1] });
   });
 });
+
+test.each([
+  ['Order-42', 'order-42', 'parked'],
+  ['order-42', 'ORDER-42', 'parked'],
+  ['Order-42', 'ORDER-42', 'in its handler'],
+] as const)(
+  'under a case-insensitive collation, %s stops %s while it is %s, until foldKeys is set',
+  async (first, second, state) => {
+    await using outbox = await testOutbox('mariadb');
+    const choice = outbox.sourceChoice();
+    const storage = new Map<string, Offset>();
+    const seen: string[] = [];
+    const released = Promise.withResolvers<undefined>();
+    const start = async (options: Pick<MysqlOptions, 'foldKeys'> = {}): Promise<Pipeline> => {
+      const pipeline = definePipeline({
+        name: 'shop',
+        source: mysql({ ...('mysql' in choice ? choice.mysql : expect.fail('not MySQL')), ...options }),
+        offsets: memoryOffsets({ storage }),
+        log: new TestLog(),
+        async handle({ payloadText }) {
+          if (payloadText === 'parked') throw new PermanentError('no');
+          seen.push(payloadText ?? '');
+          if (payloadText === 'in its handler') await released.promise;
+        },
+      });
+      pipeline.finished.catch(() => undefined);
+      await pipeline.start();
+      return pipeline;
+    };
+    await using earlier = await start();
+    // A spelling whose events are settled is no obstacle.
+    await outbox.insert([{ key: second, payload: 'settled' }]);
+    await waitUntil('it is settled', () => earlier.status().settled === 1);
+    if (state === 'parked') await outbox.insert([{ key: first, payload: state }]);
+    await waitUntil('it is parked', () => state !== 'parked' || earlier.status().settled === 2);
+    await earlier.stop();
+
+    await outbox.insert([
+      ...(state === 'parked' ? [] : [{ key: first, payload: state }]),
+      { key: second, payload: 'later' },
+    ]);
+    await using stopped = await start();
+    await waitUntil('the first spelling waits', () => state === 'parked' || seen.includes(state));
+    released.resolve(undefined);
+    await expect(stopped.finished).rejects.toMatchObject({ code: 'MYSQL_CONFIG' });
+    expect(seen).not.toContain('later');
+
+    await using _ = await start({ foldKeys: state !== 'parked' });
+    await waitUntil('the later event is handled', () => seen.includes('later'));
+  },
+);

@@ -21,6 +21,7 @@ import type { IdVerdict, SessionContext } from '../engine/session-context.js';
 import type { Recorder } from '../engine/recorder.js';
 import type { AlreadySettled } from './already-settled.js';
 import type { Backpressure } from './backpressure.js';
+import { KeySpellings } from './key-spellings.js';
 
 /**
  * Events admitted between yields to the event loop. Without yielding, a backlog on few keys would fill the window before
@@ -49,6 +50,7 @@ export class Admission {
   readonly #committer: Committer;
   readonly #recorder: Recorder | null;
   readonly #earlier: AlreadySettled;
+  readonly #spellings: KeySpellings | null;
 
   constructor(
     context: SessionContext,
@@ -60,6 +62,8 @@ export class Admission {
     this.#committer = committer;
     this.#recorder = recorder;
     this.#earlier = earlier;
+    const collation = context.config.source.keyMapping?.collation?.() ?? null;
+    this.#spellings = collation && new KeySpellings(collation, context.executor);
   }
 
   /** Everything that committed before this time, by the database's clock, is settled. Null when unknown. */
@@ -181,7 +185,14 @@ export class Admission {
           counters.filtered += 1;
           counters.types.of(event.type).filtered += 1;
           filtered += 1;
-        } else (this.#deadLetters?.probes ?? executor).admit(event);
+        } else {
+          const conflict = this.#spellings?.conflictOf(event);
+          if (conflict) {
+            signals.dispatch();
+            throw conflict;
+          }
+          (this.#deadLetters?.probes ?? executor).admit(event);
+        }
         this.#recorder?.add(event, isFiltered, isErased);
         this.newest = event;
       } else {

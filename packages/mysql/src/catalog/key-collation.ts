@@ -1,6 +1,7 @@
+import type { KeyCollation } from '@strandline/core';
 import { keyFields } from '@strandline/source-kit';
-import type { MysqlOutbox } from '../config/config.js';
-import type { TableFacts } from './table.js';
+import { MysqlSourceError } from '../config/errors.js';
+import type { MappedTable } from './table.js';
 
 /** Letters that accent-insensitive collations equate with others, and that Unicode does not decompose. */
 const EQUIVALENTS: Readonly<Record<string, string>> = {
@@ -27,13 +28,22 @@ export function foldKey(key: string): string {
     .trimEnd();
 }
 
-/** A warning if the collation equates spellings that are different keys to Strandline, unless `foldKeys` is set. */
-export function collationWarning({ collations }: TableFacts, outbox: MysqlOutbox): string | null {
-  if (outbox.foldKeys !== undefined) return null;
-  for (const { column } of keyFields(outbox).filter(({ path }) => path === undefined)) {
-    const collation = collations.get(column.toLowerCase()) ?? '';
-    if (/_(ci|ai)(_|$)/.test(collation))
-      return `The key column ${column} has the collation ${collation}: the server treats spellings such as 'a1' and 'A1' as one key, but their events run in parallel. Set foldKeys: true to order them together, or foldKeys: false if each key has one spelling.`;
-  }
+/** Null unless the collation equates spellings that are different keys to Strandline, and `foldKeys` is not set. */
+export function keyCollation(tables: readonly MappedTable[]): KeyCollation | null {
+  for (const { table, outbox } of tables.filter((one) => one.outbox.foldKeys === undefined))
+    for (const { column } of keyFields(outbox).filter(({ path }) => path === undefined)) {
+      const collation = table.collations.get(column.toLowerCase()) ?? '';
+      if (!/_(ci|ai)(_|$)/.test(collation)) continue;
+      return {
+        fold: foldKey,
+        conflict: ({ id, position }) =>
+          new MysqlSourceError(
+            'MYSQL_CONFIG',
+            `The event ${id} could overtake events that have another spelling of its key, as 'a1' is of 'A1'. The collation ${collation} of the column ${column} treats such spellings as equal.`,
+            'If they are one key, set foldKeys: true on the source, once no key is parked or held. If they are different keys, set foldKeys: false.',
+            { position },
+          ),
+      };
+    }
   return null;
 }

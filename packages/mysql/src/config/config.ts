@@ -45,7 +45,7 @@ export interface MysqlSourceOptions extends ReaderOptions {
   /**
    * `true` folds case, accents and trailing spaces in `event.key`, so that spellings which a case-insensitive collation
    * treats as one key are handled in order. `false` keeps the exact text. Without it, the text is kept too, but such a
-   * collation causes a warning. Change it only while no key is parked or held.
+   * collation stops the pipeline before one spelling can overtake another. Change it only while no key is parked or held.
    */
   readonly foldKeys?: boolean;
   /** The replica id of this reader. Default: derived from the pipeline's name. */

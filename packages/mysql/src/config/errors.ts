@@ -2,7 +2,7 @@ import { StrandlineError } from '@strandline/core';
 
 /** The error codes of this package. They are stable, so scripts and alerts may match on them. */
 export type MysqlErrorCode =
-  /** An option or the URL is invalid, or the pipeline name is in use. Correct the option that the message names. */
+  /** An option or the URL is invalid, the pipeline name is in use, or `foldKeys` is needed. Correct the option that the message names. */
   | 'MYSQL_CONFIG'
   /**
    * The server is unreachable, locked or silent, or TLS failed. Check the host, port, network and TLS parameters. A running

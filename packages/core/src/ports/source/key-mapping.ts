@@ -12,6 +12,16 @@ export interface KeyMapping {
   readonly lacksTypes?: boolean;
   /** False if the event's table, or the form of its key, shows that it came from another mapping. */
   couldProduce(event: Pick<OutboxEvent, 'table' | 'key'>): boolean;
+  /** Known once the source has opened a stream or a reader. Null if every spelling is a key of its own. */
+  collation?(): KeyCollation | null;
+}
+
+/** The database treats several spellings of a key as equal, and the config does not say whether they are one key. */
+export interface KeyCollation {
+  /** The same for spellings that may be equal. */
+  fold(key: string): string;
+  /** The error for an event whose key has unsettled events in another spelling. */
+  conflict(event: OutboxEvent): Error;
 }
 
 /** Records the key mapping of each pipeline. Both calls throw `LETTERS_SCHEMA` if its table cannot be created or used. */
