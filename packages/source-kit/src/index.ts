@@ -86,7 +86,6 @@ export { Pending, PENDING_LIMITS, visibilityDelay } from './stream/pending.js';
 export { withReadOptions } from './stream/read-options.js';
 export { Reconnector, START_OVER_DELAY, StartOverError } from './stream/retries.js';
 export { CombinedSession } from './table/combined-session.js';
-export { insertionOrder } from './table/insertion-order.js';
 export {
   isCreationTime,
   knownOrder,

@@ -170,12 +170,11 @@ export function configurationPage(types: SourceTypes): string {
 function presets(): string {
   const fields = ['id', 'key', 'type', 'payload', 'payloadFormat', 'headers'] as const;
   return table(
-    ['preset', 'table', ...fields, 'snapshotOrder'].map((name) => code(name)),
+    ['preset', 'table', ...fields].map((name) => code(name)),
     Object.entries(PRESETS).map(([name, preset]) => [
       code(name),
       cell(preset.table) + (preset.mysqlTable === undefined ? '' : `; on MySQL ${cell(preset.mysqlTable)}`),
       ...fields.map((field) => cell(preset[field])),
-      code(...(preset.snapshotOrder ?? [])),
     ]),
   );
 }

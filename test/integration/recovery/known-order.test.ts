@@ -23,6 +23,15 @@ async function follow(app: VerifyProject, text: string, flag: string, more = '')
   return (await app.command(`${line ?? ''}${more}`)).code;
 }
 
+/** Expects a start to stop before any event, and runs the command that it names. */
+async function acceptAtStop(app: VerifyProject): Promise<void> {
+  const run = app.folder.start(['run']);
+  await waitUntil('it ends or delivers', () => run.child.exitCode !== null || app.handled().length > 0);
+  expect(app.handled()).toEqual([]);
+  expect([await run.exitCode(), run.stderr]).toEqual([1, expect.stringContaining('PIPELINE_ORDER_UNKNOWN')]);
+  expect(await follow(app, run.stderr, '--accept-order')).toBe(0);
+}
+
 async function project(kind: DatabaseKind, before: string[], ...flags: string[]): Promise<VerifyProject> {
   const app = await VerifyProject.create(kind, servers, COLUMNS);
   if (before.length > 0) await insert(app, ...before);
@@ -36,9 +45,7 @@ describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
     await using app = await project(kind, ['a-z1', 'a-y2']);
     expect((await app.command(`setup --url ${app.adminUrl}`)).code).toBe(0);
     await insert(app, 'b-z1', 'b-y2');
-    const { code, stderr } = await app.command('run');
-    expect([code, stderr.includes('PIPELINE_ORDER_UNKNOWN'), app.handled()]).toEqual([1, true, []]);
-    expect(await follow(app, stderr, '--accept-order')).toBe(0);
+    await acceptAtStop(app);
     await app.start();
     await app.untilHandled('b-z1', 'b-y2');
     expect(app.handled()).toEqual(['b-z1', 'b-y2']);
@@ -46,9 +53,7 @@ describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
 
   test('stop a snapshot, and its acceptance does not cover a repair', async () => {
     await using app = await project(kind, ['c-z0', 'a-z1', 'a-y2'], '--start', 'snapshot');
-    const { code, stderr } = await app.command('run');
-    expect([code, stderr.includes('PIPELINE_ORDER_UNKNOWN'), app.handled()]).toEqual([1, true, []]);
-    expect(await follow(app, stderr, '--accept-order')).toBe(0);
+    await acceptAtStop(app);
     await app.start();
     await insert(app, 'd-z3');
     await app.untilHandled('a-y2', 'd-z3');
@@ -86,7 +91,7 @@ describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
     expect(refused.stderr).toMatch(/older than the counter seq/);
     const keyed = await app.command('rebuild --key a --key b --yes');
     expect([keyed.code, app.handled('a'), app.handled('b')]).toEqual([5, [], ['b-z5', 'b-y4', 'b-x3']]);
-    expect(keyed.stdout + keyed.stderr).toContain('--key=a --accept-order');
+    expect(keyed.stdout + keyed.stderr).toContain('rebuild --key a --accept-order');
     expect(await follow(app, refused.stderr, '--accept-order', ' --yes')).toBe(0);
     expect(app.handled('a')).toEqual(['a-z1', 'a-y2', 'a-x0']);
 

@@ -25,7 +25,6 @@ export interface Preset {
   readonly payload: OutboxField;
   readonly payloadFormat?: 'json' | 'auto';
   readonly headers?: OutboxField;
-  readonly snapshotOrder?: readonly string[];
 }
 
 /** The default table of each framework. Released entries must not change, because they decide keys and ids. */

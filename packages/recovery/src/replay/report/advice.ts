@@ -37,8 +37,8 @@ export function withoutDiscarded(key: string): Remedy {
 
 /** @param handler a name in `handlers`; empty for the live handler */
 export function inAcceptedOrder(key: string, handler = ''): Remedy {
-  const selection = [`--key=${key}`, ...(handler === '' ? [] : [`--handler=${handler}`])];
-  return advise`For this key, that is ${strandline('rebuild', ...selection, '--accept-order')}.`;
+  const [{ args = [] } = {}] = rebuildCommand([key], handler || null).commands ?? [];
+  return advise`For this key, that is ${strandline(...args, '--accept-order')}.`;
 }
 
 /** @param handler a name in `handlers`; empty for the live handler */
