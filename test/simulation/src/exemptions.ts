@@ -24,12 +24,6 @@ export const EXEMPTIONS = {
     sentence: 'An id is not known to be used if both the log and the history have lost its event.',
     neededBy: ['recovery', 'a failover takes the history back with the outbox, and its ids are taken again'],
   },
-  placeOfRepair: {
-    page: 'docs/reference/replays.md',
-    sentence:
-      'The history records all rows of a repair at the position where the repair took place, so a range has all of them or none.',
-    neededBy: ['recovery', 'a replay begins after a repair, and before the commit of one of its rows'],
-  },
   undoneErasure: {
     page: 'docs/guides/changing-events.md',
     sentence:

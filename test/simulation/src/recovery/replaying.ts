@@ -102,10 +102,12 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   const isKept = (row: Row): boolean => option !== 'allowIncomplete' && world.hasHistory && recorded.has(row);
   const isExpired = (row: Row): boolean =>
     world.mayHaveExpired(row) || (readsTable && mayHaveGap(world) && !world.isInTable(row));
+  // The history has a repair's rows at the place of the repair, so a range after it must say that it may lack them.
+  const reportsRepair = JSON.stringify(outcome.value).includes('lies just before the range');
   const mayLack = (row: Row): boolean =>
     exempt('deletedWithoutTrace', traceless.has(row)) ||
     exempt('expiredEvents', !isWhole && isExpired(row)) ||
-    exempt('placeOfRepair', !isWhole && after !== undefined && world.database.omitted.has(row));
+    (reportsRepair && !isWhole && after !== undefined && world.database.omitted.has(row));
   const repaired = earlier.union(repairedIds(world));
   const reportsOrder = JSON.stringify(outcome.value).includes('after newer events');
   expected.completed(
