@@ -8,11 +8,13 @@ export {
   rangesInLog,
   relationTo,
 } from './checkpoint/log-relation.js';
+export { DELIVER_AGAIN, PARKED_EVENTS } from './checkpoint/lost-store.js';
 export { saveMove } from './checkpoint/move.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
 export {
   askSource,
   checkpointsOf,
+  hasLostStore,
   loadProgress,
   progressOf,
   requireProgress,

@@ -66,5 +66,13 @@ export type {
 export { checkFirstStart } from './first-start/first-start.js';
 export { DoubtError, LogDoubts } from './coverage/log-doubts.js';
 export { countUnread, readUnreadIds } from './repair/unread-ids.js';
+export {
+  acceptLostStore,
+  isStoreLost,
+  noteLostStore,
+  noteRepairOfStore,
+  REPEATS_TABLE,
+  verifyLostStore,
+} from './first-start/lost-store.js';
 export { confirmSetup, recordSetup, type RecordedSetup } from './first-start/setup-record.js';
 export { stopAwaiting } from './ledger/starting-line.js';

@@ -1,5 +1,5 @@
 // The steps of docs/guides/schema-tools.md, "If a tool has dropped a table".
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
@@ -90,6 +90,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       const [, position = ''] =
         /offsets set '?([^ '`]+)/.exec(await ends(1, 'setup', '--url', server.url(name))) ?? [];
       await ends(0, 'offsets', 'set', position, '--yes', ...DOTENV);
+      await ends(0, 'verify', '--accept', ...DOTENV);
       const resumed = start('run', ...DOTENV);
       await waitUntil(
         'the event is handled',
@@ -99,31 +100,76 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     },
   );
 
-  test('a rebuild restores a key that was parked in a dropped store', async () => {
-    const { folder, as, ends, write, setUp, seen } = await projecting('parked');
+  /** The key has got 1, its events 2 and 3 were parked in a store that is now dropped, and 4 waits in the log. */
+  async function withLostStore(name: string) {
+    const one = await projecting(name);
+    const { folder, as, ends, write } = one;
+    const store = isPostgres ? 'strandline' : `strandline_${name}`;
     const run = folder.start(['run', ...DOTENV], { env: { REFUSED: '2' } });
     await write('1', '2', '3');
     await waitUntil('the key is parked', async () => {
-      const rows = await as(
-        undefined,
-        `select 1 from ${isPostgres ? 'strandline' : 'strandline_parked'}.strandline_dead_letters`,
-      ).catch(() => []);
+      const rows = await as(undefined, `select 1 from ${store}.strandline_dead_letters`).catch(() => []);
       return rows.length === 2;
     });
     run.child.kill('SIGTERM');
     await run.exitCode();
-    await as(undefined, isPostgres ? 'drop schema strandline cascade' : 'drop schema strandline_parked');
+    const exported = JSON.parse(await ends(0, 'offsets', 'export', ...DOTENV)) as unknown;
+    writeFileSync(folder.file('offset.json'), JSON.stringify(exported));
+    await as(undefined, `drop schema ${store}${isPostgres ? ' cascade' : ''}`);
     await write('4');
+    return one;
+  }
 
+  test('the first remedy for a dropped store delivers the parked events from the table', async () => {
+    const { ends, setUp, runTo, seen } = await withLostStore('repaired');
+    expect(await setUp(1)).toMatch(/lost, for good: run `strandline verify --repair[^]*offsets set/);
+    expect(await ends(1, 'verify', '--repair', ...DOTENV)).toContain('delivers every row of the table');
+    await ends(1, 'run', ...DOTENV);
+    expect(await ends(5, 'verify', '--repair', '--yes', ...DOTENV)).toContain('rows had been deleted');
+    await runTo('4');
+    expect(seen()).toBe('11234');
+    await ends(0, 'verify', '--accept', ...DOTENV);
+    expect(await ends(0, 'verify', ...DOTENV)).toMatch(/4 +delivered/);
+  });
+
+  test('an offset that was imported past a dropped store leaves the parked events to a repair', async () => {
+    const { ends, setUp, runTo, seen } = await withLostStore('imported');
+    await setUp(1);
+    expect(await ends(0, 'offsets', 'import', 'offset.json', '--yes', ...DOTENV)).toContain('This gives up');
+    expect(await setUp(1)).toContain('Are those events to be delivered?');
+    await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+    await runTo('4');
+    expect(seen()).toBe('11234');
+  });
+
+  test('giving up the parked events of a dropped store needs an acceptance, and a rebuild restores them', async () => {
+    const { folder, ends, write, setUp, seen } = await withLostStore('parked');
     const advice = await setUp(1);
     expect(advice).toContain('a key that was parked continues without its waiting events');
-    await ends(0, 'offsets', 'set', /offsets set '?([^ '`]+)/.exec(advice)?.[1] ?? '', '--yes', ...DOTENV);
+    const position = /offsets set '?([^ '`]+)/.exec(advice)?.[1] ?? '';
+    const said = await ends(0, 'offsets', 'set', position, '--yes', ...DOTENV);
+    expect(said).toContain('This gives up the dead letters');
+    expect(said).not.toContain('No events will be');
+    expect(await ends(1, 'run', ...DOTENV)).toContain('PIPELINE_STORE_BEHIND');
+    expect(await ends(5, 'verify', ...DOTENV)).toContain('verify --accept');
+    await ends(0, 'verify', '--accept', ...DOTENV);
+
     const resumed = folder.start(['run', ...DOTENV]);
     await waitUntil('the key has continued', () => seen() === '14' || resumed.child.exitCode !== null);
     await ends(0, 'rebuild', '--allow-incomplete', '--yes', ...DOTENV);
     await write('5');
     await waitUntil('5 is handled', () => seen().endsWith('5') || resumed.child.exitCode !== null);
     expect(seen()).toBe('12345');
+  });
+
+  test.runIf(isPostgres)('the slot shows that the store was lost together with the offset', async () => {
+    const { folder, ends, setUp, runTo, seen } = await withLostStore('bothlost');
+    rmSync(folder.file('offsets'), { recursive: true });
+    expect(await setUp(1)).toContain('setup --new-environment --start snapshot');
+    expect(await ends(1, 'run', ...DOTENV)).toContain('Were both stores lost');
+    await ends(0, 'setup', '--new-environment', '--start', 'snapshot', '--url', server.url('bothlost'));
+    await runTo('4');
+    expect(seen()).toBe('11234');
   });
 
   test.each(['a start', 'the repair'])('%s delivers the waiting events of a recreated outbox', async (by) => {

@@ -97,6 +97,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 400
       const refusal = await live.refusal();
       expect(refusal).toContain('PIPELINE_STORE_BEHIND');
       await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(refusal)?.[1] ?? ''} --yes`);
+      await live.does('verify --accept');
       await live.delivers(3);
       expect([await live.names(), live.handled]).toEqual([names, [1, 2, 3]]);
 
@@ -217,12 +218,9 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
     expect(await live.refusal()).toMatch(/PIPELINE_IDENTITY[^]*Was the SQL store lost/);
     const names = await live.names();
     await live.server.pay('shop', 2);
-    await live.ask('verify --repair --failover --yes');
-    const refusal = await live.refusal();
-    expect(refusal).toContain('PIPELINE_STORE_BEHIND');
-    await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(refusal)?.[1] ?? ''} --yes`);
+    expect((await live.ask('verify --repair --failover --yes')).code).toBe(5);
     await live.delivers(3);
-    expect([await live.names(), live.handled]).toEqual([names, [1, 2, 3]]);
+    expect([await live.names(), live.handled]).toEqual([names, [1, 1, 2, 3]]);
   });
 
   test("beside a copy's offset, the remedy for a lost SQL store keeps production's offset and keys", async () => {
@@ -247,10 +245,9 @@ describe('on Postgres servers from one image', { timeout: 400_000 }, () => {
       refusal,
     );
     await live.does(`offsets remove ${other?.[1] ?? ''} --yes`);
-    await live.ask('verify --repair --failover --yes');
-    await live.does(`offsets set ${/offsets set '?([^'` ]+)/.exec(await live.refusal())?.[1] ?? ''} --yes`);
+    expect((await live.ask('verify --repair --failover --yes')).code).toBe(5);
     await live.delivers(3);
-    expect([await live.names(), live.handled]).toEqual([[name], [1, 2, 3]]);
+    expect([await live.names(), live.handled]).toEqual([[name], [1, 1, 2, 3]]);
 
     await copy.server.pay('shop', 12);
     await copy.delivers(13);

@@ -95,8 +95,8 @@ describe.each(['postgres', 'mysql'] as const)('on %s', (kind) => {
       (thrown: unknown) => thrown as { code: string; commands: { args: string[] }[] },
     );
     expect(error.code).toBe('PIPELINE_STORE_BEHIND');
-    const args = error.commands.at(-1)?.args ?? [];
-    expect(await service.command(...args, '--yes')).toMatchObject({ code: 0 });
+    for (const { args } of error.commands.slice(-2))
+      expect(await service.command(...args, '--yes')).toMatchObject({ code: 0 });
     await run(service, 2);
     expect([ids(service), await offsetNames(service)]).toEqual([['1', '2'], names]);
   });

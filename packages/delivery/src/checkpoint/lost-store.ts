@@ -9,20 +9,28 @@ import {
   question,
   resetting,
   strandline,
+  type DeadLetterStore,
   type OffsetSeed,
   type Remedy,
 } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
-import { repairOf } from '../support/position.js';
+import { isLogPosition, repairOf } from '../support/position.js';
 import { recordsOf } from '../support/progress.js';
 
 interface Stores {
   readonly name: string;
   readonly source: unknown;
-  readonly deadLetters?: { readonly name: string } | undefined;
+  readonly deadLetters?: Pick<DeadLetterStore, 'name' | 'idLists' | 'history'> | undefined;
   /** The config has no `deadLetters`. */
   readonly isStoreImplied: boolean;
 }
+
+const LOST = 'only the store was lost, for good';
+
+/** The remedy that keeps the dead letters of a lost store, and what any other gives up. */
+export const DELIVER_AGAIN: Remedy = advise`run ${strandline('verify', '--repair')}, which delivers every row of the table again, in the order of each key.`;
+export const PARKED_EVENTS =
+  'the dead letters of the lost store, so a key that was parked continues without its waiting events';
 
 /**
  * For an offset that names a checkpoint, and a SQL store that has none.
@@ -38,6 +46,18 @@ export function lostStoreError(
   // The plan of a repair was in the store, so only its place in the log is left.
   const repair = repairOf(saved.watermark);
   const planned = repair === null ? '' : ', and the undelivered rows of an unfinished repair or first start';
+  const position = repair?.log ?? saved.watermark;
+  const setOffset = strandline('offsets', 'set', position);
+  const canVerify =
+    (databaseOf(source)?.settings().tables.length ?? 0) > 0 &&
+    deadLetters?.idLists !== undefined &&
+    deadLetters.history !== undefined;
+  const giveUp = givingUp(
+    canVerify
+      ? advise`run ${setOffset} and then ${strandline('verify', '--accept')}.`
+      : advise`run ${setOffset}.`,
+    PARKED_EVENTS + planned,
+  );
   return new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${name}: ` +
@@ -49,16 +69,19 @@ export function lostStoreError(
         ? [MOVED_HERE, bringStoreAlong(stores, saved)]
         : ['it is elsewhere', 'correct deadLetters.'],
       ['it was emptied or went back, and a newer backup exists', 'restore that backup.'],
+      ...(canVerify ? [[LOST, isLogPosition(position) ? DELIVER_AGAIN : snapshotAgain(name)] as const] : []),
       ...(databaseOf(source) === undefined ? [] : [[COPY, resetting(name)] as const]),
       ...further,
-      [
-        'only the store was lost, for good',
-        givingUp(
-          advise`run ${strandline('offsets', 'set', repair?.log ?? saved.watermark)}.`,
-          `the dead letters that it held, so a key that was parked continues without its waiting events${planned}`,
-        ),
-      ],
+      [canVerify ? 'it was lost, and the handler must not get the rows again' : LOST, giveUp],
     ),
+  );
+}
+
+/** A repair cannot replace the rest of a start snapshot. */
+function snapshotAgain(name: string): Remedy {
+  return givingUp(
+    advise`run ${strandline('setup', '--reset', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. The next start delivers every row of the table again.`,
+    'only the events whose rows have been deleted',
   );
 }
 

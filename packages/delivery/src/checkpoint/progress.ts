@@ -126,13 +126,18 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
   return recordsOf(identity).ahead === undefined ? null : ((await checkpointsOf(config)?.server?.()) ?? null);
 }
 
+/** Whether the offset names a checkpoint, and the SQL store has none at all. */
+export function hasLostStore({ behind, owner }: SavedProgress): boolean {
+  return behind === 'SQL store' && (owner?.checkpoint ?? null) === null;
+}
+
 /**
  * Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether.
  */
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
-  const { behind, owner, saved } = progress;
-  if (saved === null || behind !== 'SQL store' || (owner?.checkpoint ?? null) !== null) return progress;
+  const { saved } = progress;
+  if (saved === null || !hasLostStore(progress)) return progress;
   // Lost grants must not lead to a remedy that gives up the store.
   const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
   await checkpoints?.refuseHidden?.();

@@ -200,6 +200,12 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   )
     return { ...isNew, scope: PLAIN, doubt: records.isBuiltIn ? ask.notSetUp(around) : null };
 
+  // The SQL store was lost together with the offset.
+  const slot =
+    isDeclared || stored.record !== null ? null : await here.usedSlot?.(name).catch(unlessTransient);
+  if (typeof slot === 'string' && (await hasRows(around)))
+    return { ...isNew, doubt: ask.onlySlotLeft(around, slot) };
+
   // A move that has left the store behind.
   const namesake = unexplained.find(({ fit }) => fit === 'other cluster');
   const isOfName = ({ pipeline, identity }: FoundOffset): boolean =>

@@ -149,6 +149,22 @@ export function storeLost(around: Surroundings, here: Here, offset: FoundOffset)
   return { kind: 'unfinished', error: lostStoreError(around, offset, isThisServer ? [] : [NO_COPY]) };
 }
 
+export function onlySlotLeft({ name }: Surroundings, slot: string): Doubt {
+  return doubt(
+    'unknown',
+    `Neither the SQL store nor the offset store has a record of the pipeline ${name}, but it has read the replication slot ${slot}. A first start would skip the events that were parked.`,
+    question(
+      'Were both stores lost, or was the database recreated?',
+      ['the config names other stores than before', 'correct deadLetters and offsets.'],
+      [
+        'both were lost, for good',
+        advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. The next start delivers every row of the table again, under new idempotency keys.`,
+      ],
+      [COPY, resetting(name)],
+    ),
+  );
+}
+
 export function hadNoStore({ scope, identity }: FoundOffset): boolean {
   return scope === PLAIN && recordsOf(identity).checkpoint === undefined;
 }

@@ -15,6 +15,8 @@ export interface OffsetMove {
   readonly direction: 'back' | 'forward' | 'none' | null;
   /** Bytes of log between the two positions; null if unknown. */
   readonly bytes: number | null;
+  /** Present if the SQL store was lost. The change gives up its dead letters, which the offset has passed. */
+  readonly givesUpDeadLetters?: true;
 }
 
 export function moveOf(read: Offset | null, to: OffsetChange | null, state: LogState | null): OffsetMove {

@@ -23,7 +23,15 @@ import {
   type OperationsContext,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { checkRewind, HistoryNotes, listsOf, withoutRefuted, type LogTarget } from '@strandline/recovery';
+import {
+  isStoreLost,
+  noteLostStore,
+  checkRewind,
+  HistoryNotes,
+  listsOf,
+  withoutRefuted,
+  type LogTarget,
+} from '@strandline/recovery';
 import { inspect, locate, mustBeReachable, reachOf, stamped, UNKNOWN } from './locate.js';
 import { completedAbove, moveOf, type OffsetMove } from './offset-move.js';
 import { exportText, importText } from './offset-text.js';
@@ -230,10 +238,12 @@ export class OffsetOperations implements OffsetClient {
     review: Review = () => undefined,
   ): Promise<OffsetMove> {
     if (by !== null && state !== null) await this.#checkRewind(by.watermark, state);
-    const move = moveOf(read, by, state);
+    const isLost = await isStoreLost(this.#config);
+    const move = { ...moveOf(read, by, state), ...(isLost && { givesUpDeadLetters: true as const }) };
     await review(move);
     // The review may have taken long.
     await mustNotRun(this.#context);
+    if (isLost) await noteLostStore(this.#config);
     await this.#save(this.#context.name, read, by && { ...by, identity: replacing(read, by.identity) });
     return move;
   }

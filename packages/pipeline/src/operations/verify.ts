@@ -21,6 +21,7 @@ import {
 } from '@strandline/delivery';
 import {
   acceptChanged,
+  acceptLostStore,
   acceptReformatted,
   answerReuses,
   asGap,
@@ -30,13 +31,17 @@ import {
   hasEventsBeforeGap,
   HistoryNotes,
   LogDoubts,
+  isStoreLost,
+  noteRepairOfStore,
   OnGap,
   openContext,
   openReuses,
   planRepair,
   refuteLog,
+  REPEATS_TABLE,
   setRemedy,
   verdictOf,
+  verifyLostStore,
   withRepairLock,
   type Doubt,
   type OpenGap,
@@ -118,6 +123,13 @@ export class VerifyOperations {
     logDoubts: LogDoubts,
   ): Promise<VerifyReport> {
     return this.#with('read', signal, logDoubts, async (context) => {
+      const lost = await verifyLostStore(context);
+      if (lost !== null) {
+        if (!accept) return lost;
+        await this.#context.identity.check();
+        await acceptLostStore(context);
+        return { ...lost, doubts: [], verdict: 'complete' };
+      }
       if (options.acceptChanged !== undefined) {
         // It precedes a repair, so it must work wherever that does.
         await this.#context.identity.checkEnvironment('repair');
@@ -191,7 +203,9 @@ export class VerifyOperations {
       // A repair accepts a source that has moved, even under other names, because the history identifies the offset's
       // pipeline.
       await this.#context.identity.checkReplacement(true);
-      const first = await this.#repairOnce(context, options, isFenced);
+      const isLost = await isStoreLost(context.config);
+      if (isLost) await context.deadLetters.migrate?.({ apply: true });
+      const first = await this.#repairOnce({ ...context, isStoreLost: isLost }, options, isFenced);
       const { found } = first;
       let { rows, settled, state } = first;
       if (first.continued && state === 'completed' && found.verdict !== 'complete') {
@@ -226,11 +240,12 @@ export class VerifyOperations {
     const { doubt, isStoreShared } = (await environment?.look()) ?? {};
     const move = doubt?.kind === 'moved' ? [`${problemOf(doubt.error)} ${MOVE_RISK}`] : [];
     let isApproved = false;
-    // The log of another place is not this pipeline's to read until the move is recorded.
-    let hasReadLog = move.length > 0;
+    const isLost = context.isStoreLost === true;
+    // The log must not be delivered before a move is recorded, or before the parked events of a lost store.
+    let hasReadLog = move.length > 0 || isLost;
     let reviewed: string | undefined;
     const confirm = async (report: VerifyReport): Promise<void> => {
-      const risks = [...move, ...report.risks];
+      const risks = [...move, ...(isLost ? [REPEATS_TABLE] : []), ...report.risks];
       if (reviewed !== risks.join()) await review(withPasteable({ ...report, risks }, context.pipeline));
       reviewed = risks.join();
     };
@@ -258,7 +273,8 @@ export class VerifyOperations {
         const error = await refuteLog(locked, 'repair');
         const refuted = error && asGap(error, 'unusable');
         hasReadLog ||= refuted !== null;
-        return planRepair({ ...locked, refuted }, { ...options, onMissing, approve });
+        const ofStore = isLost && { planned: () => noteRepairOfStore(context) };
+        return planRepair({ ...locked, refuted }, { ...options, onMissing, approve, ...ofStore });
       });
     const { at, ...plan } = await planWith(options.onMissing).catch(async (error: unknown) => {
       if (!(error instanceof EventsBeforeGap)) throw error;

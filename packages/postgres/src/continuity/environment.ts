@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { IdentifiedDatabase, SourceIdentity } from '@strandline/core';
 import { DATABASE_PLACE, SERVER_START } from '@strandline/sql';
 import type pg from 'pg';
-import { selectRow } from '../catalog/query.js';
+import { selectRow, selectRows } from '../catalog/query.js';
 import { inspectServer, readSupportedServer } from '../catalog/server.js';
 import { readSlots } from '../catalog/slot.js';
 import { serverNameOf, type PostgresConfig } from '../config/config.js';
@@ -42,6 +42,18 @@ export async function identifyDatabase(
           readSupportedServer(connector, later).then(() => readSlots(later)),
         )
       ).some((one) => one.name === serverNameOf(pipeline) && one.isInThisDatabase),
+    // Nothing has been decoded from a slot that was created in advance, as by Patroni.
+    usedSlot: (pipeline) =>
+      withSession(connector, async (later) => {
+        await readSupportedServer(connector, later);
+        const [used] = await selectRows<{ name: string }>(
+          later,
+          `select slot_name as name from pg_replication_slots join pg_stat_replication_slots using (slot_name)
+           where slot_name = $1 and database = current_database() and total_txns > 0`,
+          [slotInDatabase(pipeline, name)],
+        );
+        return slot === null ? (used?.name ?? null) : null;
+      }),
   };
 }
 

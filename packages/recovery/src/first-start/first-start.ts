@@ -20,6 +20,7 @@ import type { StartingLine } from '../ledger/records.js';
 import { lineIn, readIfPresent } from '../ledger/starting-line.js';
 import { planFirstStart } from '../start-from/first-start.js';
 import { checkLine } from './check-line.js';
+import { refuseLostStore } from './lost-store.js';
 import { checkRowsSinceSetup, planRowsSinceSetup } from './rows-since-setup.js';
 import { adviseSetup } from './setup-advice.js';
 
@@ -131,6 +132,7 @@ async function beginningOf(config: PipelineConfig): Promise<Beginning | 'has run
   const { name, source, startFrom, environment } = config;
   if ((await checkpointsOf(config)?.load(name))?.checkpoint) return 'has run';
   const [{ offset, owner }, lists] = [await requireProgress(config), listsOf(config)];
+  await refuseLostStore(config);
   const found = { lists, line: null, hasOffset: offset !== null, isNew: false };
   if (lists === undefined || (await environment?.hasPlainName()) === true) return found;
   if (offset === null && owner === null) await refuseOrphanedHistory(config);

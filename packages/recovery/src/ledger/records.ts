@@ -54,6 +54,7 @@ export interface Doubt {
     | 'reused-ids'
     | 'unrecorded'
     | 'lost-commits'
+    | 'lost-store'
     | 'hidden-tables'
     | 'unchecked-log'
     | 'other-environment'
@@ -104,8 +105,9 @@ export type GapNote = Omit<Frozen<z.infer<typeof gap>>, 'state'> & {
 };
 
 /** The name of a doubt that concerns no gap. It is stored as a `GAP` without missing rows. */
-export type LoneDoubt = 'reused ids' | `lost commits of epoch ${string}`;
-export const isLoneDoubt = (name: string): boolean => /^(?:reused ids$|lost commits of epoch )/.test(name);
+export type LoneDoubt = 'reused ids' | 'lost store' | `lost commits of epoch ${string}`;
+export const isLoneDoubt = (name: string): boolean =>
+  /^(?:reused ids$|lost store$|lost commits of epoch )/.test(name);
 
 /** By a hash of its name, the text of a doubt about the log. See `coverage/log-doubts.ts`. `verify --accept` and the owner, 0.8.0. */
 export const ACCEPTED = kind('accepted:', { note: TEXT });

@@ -12,6 +12,8 @@ import {
 } from '@strandline/core';
 import {
   decodeProgress,
+  inLog,
+  loadProgress,
   PipelineError,
   recordsOf,
   requireProgress,
@@ -46,6 +48,8 @@ export interface VerifyContext {
   readonly onRead?: (count: number) => void;
   /** Delivery is waiting for the comparison, which may therefore skip the rows that a horizon covers. See `horizon.ts`. */
   readonly isUrgent?: boolean;
+  /** The repair of a lost SQL store, which needs no history, checkpoint or baseline. See `first-start/lost-store.ts`. */
+  readonly isStoreLost?: boolean;
   /** Set if the table has shown that the log does not continue the offset, although the source accepts it. */
   readonly refuted?: LogGap | null;
 }
@@ -131,8 +135,12 @@ export type CheckedOffset = Offset &
  * Loads the offset at which a start would resume. Throws `VERIFY_UNAVAILABLE` if there is none, or if the history may
  * lack events that the offset has passed.
  */
-export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Promise<CheckedOffset> {
-  const { saved, owner, offset, behind } = await requireProgress(config);
+export async function loadOffset({
+  config,
+  isStoreLost,
+}: Pick<VerifyContext, 'config' | 'isStoreLost'>): Promise<CheckedOffset> {
+  const { saved, owner, offset, behind } =
+    isStoreLost === true ? await withoutStore(config) : await requireProgress(config);
   if (offset === null)
     throw unavailable(
       'it has no offset',
@@ -154,12 +162,21 @@ export async function loadOffset({ config }: Pick<VerifyContext, 'config'>): Pro
   return { ...offset, progress, saved, behind, ...(wasSetBeforeMove && { wasSetBeforeMove }) };
 }
 
+/** The settled ranges may have had dead letters, and the plan of a repair is gone, so only the offset's place in the log counts. */
+async function withoutStore(config: PipelineConfig): Promise<SavedProgress> {
+  const progress = await loadProgress(config);
+  if (progress.offset === null) throw unavailable('it has no offset', asSentence(PLACE_AND_REPAIR));
+  return { ...progress, offset: { ...inLog(progress.offset), completed: [], revision: 0 }, behind: null };
+}
+
 /** The lists of rows that are not judged. Throws `VERIFY_UNAVAILABLE` unless they are complete. */
 export async function loadBaseline({
   history,
   lists,
   pipeline,
-}: Pick<VerifyContext, 'history' | 'lists' | 'pipeline'>): Promise<readonly BaselineList[]> {
+  isStoreLost,
+}: Pick<VerifyContext, 'history' | 'lists' | 'pipeline' | 'isStoreLost'>): Promise<readonly BaselineList[]> {
+  if (isStoreLost === true) return [];
   if ((await history.state(pipeline)) === null)
     throw unavailable(
       'it has not run with history yet',

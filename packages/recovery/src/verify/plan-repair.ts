@@ -75,7 +75,7 @@ export async function planRepair(context: LockedContext, request: PlanRequest): 
     const unfinished = log.gap === null ? repairOf(log.offset.watermark) : null;
     if (unfinished !== null) return { found, at: unfinished, rows: 0, continued: true };
     if (request.accept === true && found.unknown > 0) await planner.comparison.acceptUnknown();
-    if (log.gap === null && found.missing === found.undeliverable) {
+    if (log.gap === null && found.missing === found.undeliverable && context.isStoreLost !== true) {
       await noteGaps(context, first, null);
       return { found, at: null, rows: 0, continued: false };
     }

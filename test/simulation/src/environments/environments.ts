@@ -25,6 +25,7 @@ export const environments = new Simulation<EnvironmentScenario>({
     },
     { name: 'an environment is called new after rows have followed its set-up', scenario: scenarioOf(45) },
     { name: 'one of two servers from an image loses its SQL store', scenario: scenarioOf(318637116) },
+    { name: 'the repair of a lost SQL store crashes before its first row', scenario: scenarioOf(5150) },
   ],
   scenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),

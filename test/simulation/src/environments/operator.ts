@@ -42,7 +42,7 @@ export async function setUp(service: Service, client: Client, flags: readonly st
   if (wasReset) {
     await internals.reset(false, service.config);
     Object.assign(service, { account: new Account(), identity: null, offsetName: null });
-    Object.assign(service, { hasPlainName: false, hasBookmark: false, hasLostStore: false });
+    Object.assign(service, { hasPlainName: false, hasBookmark: false, hasLostStore: false, doubts: [] });
   }
   const { account } = service;
   account.barredBelow = isSnapshot ? 0 : Math.min(account.barredBelow, site.rows.length);
@@ -79,12 +79,13 @@ export async function answer(service: Service, question: StrandlineError): Promi
   environment.site.say(() => `the operator answers: ${when ?? question.message}`);
   world.seen.answers += 1;
   // A supervisor may keep restarting refused processes, but not while their store is replaced or emptied.
-  const keepsRestarting = world.keepsRestarting && !/setup|offsets set|store along/.test(text);
+  const keepsRestarting = world.keepsRestarting && !/setup|offsets set|store along|table again/.test(text);
   if (!keepsRestarting) service.undeploy();
   if (text.includes('point deadLetters at')) environment.storeOf = undefined;
   if (text.includes('bring the SQL store along')) world.bringStoreAlong();
   service.mustAsk = false;
   for (const { args } of commands.filter((one) => one.when === when)) {
+    if (args.includes('--accept')) await mustAwaitAcceptance(service);
     const error = await command(service, (client) => perform(service, client, args));
     const isOvertaken = keepsRestarting && error?.code === 'PIPELINE_RUNNING';
     if (error !== null && !isOvertaken)
@@ -95,9 +96,20 @@ export async function answer(service: Service, question: StrandlineError): Promi
   if (!keepsRestarting) service.deploy(2);
 }
 
+/** Events have been given up, and nobody has accepted that yet. */
+async function mustAwaitAcceptance(service: Service): Promise<void> {
+  await succeed(service, async ({ pipeline }) => {
+    const { verdict } = await pipeline.verify();
+    if (verdict !== 'unknown') service.world.broken('verify hides a loss', verdict);
+    const refusal = await internalsOf(pipeline)?.checkFirstStart(new AbortController().signal).catch(String);
+    if (typeof refusal !== 'string') service.world.broken('a start passes a loss', service.name);
+  });
+}
+
 function perform(service: Service, client: Client, [name, ...flags]: readonly string[]): Promise<unknown> {
   const { pipeline } = client;
   if (name === 'setup') return setUp(service, client, flags);
   if (name === 'offsets') return pipeline.offset.set({ position: flags[1] ?? '' });
+  if (flags.includes('--accept')) return pipeline.verify({ accept: true });
   return pipeline.repair({ failover: flags.includes('--failover'), review: () => undefined });
 }

@@ -50,6 +50,8 @@ export class Service {
   hasPlainName = false;
   hadEarlyGap = false;
   hasLostStore = false;
+  /** The codes of the doubts that `verify` must report. */
+  doubts: readonly string[] = [];
   hasBookmark = false;
   /** The id and the key part, and the offset's name, once they have been seen. A reset forgets them. */
   identity: string | null = null;

@@ -1,7 +1,7 @@
 import { internalsOf } from '@strandline/pipeline';
 import { Random } from '@strandline/test-kit/random';
 import { OffsetServer } from '../recovery/offset-server.js';
-import { WAITING } from './account.js';
+import { Account, WAITING } from './account.js';
 import { command, REPORTS_EXPIRE, setUp, succeed } from './operator.js';
 import { Service, type Client, type Environment } from './service.js';
 import { Site } from './site.js';
@@ -35,6 +35,7 @@ const COPY = /is a copy/;
 const MOVED = /was moved, renamed or restored here/;
 const FAILED_OVER = /has replaced that one/;
 const LOST = /only the store was lost/;
+const GIVEN_UP = /must not get the rows again/;
 const CONSUMER = /further consumer/;
 /** The remedy of an upgrade is no question. */
 const UPGRADED = /^$/;
@@ -261,16 +262,20 @@ export class Steps {
     await this.#arrive(environment);
   }
 
-  /** The operator gives up the dead letters and the hold. */
+  /** The operator has the table delivered again, or gives up the dead letters. The hold is lost either way. */
   async loseStore(environment: Environment): Promise<void> {
     const { site, services } = environment;
     await this.#leave(environment);
     new Site(this.#world).store.backUp(site.store)();
+    const keeps = new Random(this.#world.scenario.seed + site.rows.length).chance(0.6);
     for (const service of services) {
-      for (const { n, key } of site.rows) if (WAITING.includes(key)) service.account.forgiven.add(n);
+      if (keeps)
+        service.account = Object.assign(new Account(), { barredBelow: 0, owedFrom: site.truncatedBelow });
+      else for (const { n, key } of site.rows) if (WAITING.includes(key)) service.account.forgiven.add(n);
       service.account.shaken(true);
       service.hasLostStore = true;
-      this.#asks(service, LOST);
+      service.doubts = keeps ? ['lost-store'] : [];
+      this.#asks(service, keeps ? LOST : GIVEN_UP);
     }
     // A pipeline that has lost a hold pauses itself at its next start.
     const resume = (service: Service): Promise<void> =>

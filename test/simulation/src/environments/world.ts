@@ -205,9 +205,9 @@ export class EnvironmentWorld {
       await succeed(service, async ({ pipeline }) => {
         if (service.hasBookmark && (await pipeline.bookmarks.list()).length !== 1)
           this.broken('a bookmark is lost', site.address);
-        // The history went with a lost store.
-        const report = service.hasLostStore ? null : await pipeline.verify();
-        if (report !== null && report.verdict !== 'complete')
+        const report = await pipeline.verify();
+        const doubts = report.doubts.map(({ code }) => code);
+        if (report.verdict === 'missing' || doubts.join() !== service.doubts.join())
           this.broken('verify is not complete', JSON.stringify(report));
       });
     }

@@ -15,6 +15,8 @@ export interface ChangeOptions extends PipelineFlags {
 
 const INBOX = advise`If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run ${strandline('rebuild')}.`;
 
+const LOST_STORE = advise`This gives up the dead letters of the lost SQL store, so a key that was parked continues without its waiting events. A pipeline with an outbox table starts only after ${strandline('verify', '--accept')} has confirmed that, or ${strandline('verify', '--repair')} has delivered the table again.`;
+
 /** Runs an offset change after the user confirms its effect, and prints the result. */
 export async function change(
   { pipeline, streams }: OffsetContext,
@@ -38,7 +40,14 @@ function positionText(position: string | null): string {
   return position === null ? 'no offset' : printable(position);
 }
 
-function effect({ from, to, direction, bytes }: OffsetMove, pipeline: string): string {
+function effect(move: OffsetMove, pipeline: string): string {
+  const inLog = effectInLog(move, pipeline);
+  if (move.givesUpDeadLetters !== true) return inLog;
+  const lost = pasteable(LOST_STORE, pipeline).remedy;
+  return move.direction === 'none' ? lost : `${inLog} ${lost}`;
+}
+
+function effectInLog({ from, to, direction, bytes }: OffsetMove, pipeline: string): string {
   const log = bytes === null ? '' : ` (${bytesText(bytes)} of log)`;
   if (direction === 'back') return `Events between the two positions will be delivered again${log}.`;
   if (

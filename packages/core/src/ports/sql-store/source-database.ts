@@ -109,6 +109,8 @@ export interface IdentifiedDatabase {
   hasOwnOutbox?(): Promise<boolean>;
   /** Whether the database has what a pipeline without a SQL store left there: the slot of its plain name, or its start record. */
   showsStart?(pipeline: string): Promise<boolean>;
+  /** The name of a slot that a pipeline with a SQL store has created and read in this database; null if there is none. */
+  usedSlot?(pipeline: string): Promise<string | null>;
 }
 
 /** What the built-in SQL store's lists offer beyond the port. */
