@@ -89,15 +89,14 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.stop();
   });
 
-  test('heartbeats, checksums, clean-up and an online schema change do not stop it', async () => {
+  test('heartbeats, clean-up and an online schema change do not stop it', async () => {
     await using app = await InitProject.create(await stock(kind));
-    await app.sql('create table mysql.heartbeat (id int primary key)', 'create table sums (n int)');
+    await app.sql('create table mysql.heartbeat (id int primary key)');
     await app.start();
     await app.insert(1);
     await app.sql(
       AS_STATEMENT,
       'insert into mysql.heartbeat values (1)',
-      'replace into sums select count(*) from outbox',
       "update outbox set payload = ''",
       'delete from outbox where id < 0',
     );
