@@ -94,6 +94,13 @@ test.each(['postgres', 'mysql'] as const)(
     const second = folder.start(['run'], { env });
     await waitUntil('the inbox has failed', () => commandsIn(second.stderr, 'INBOX_SCHEMA').length > 0);
     await paste(commandsIn(second.stderr, 'INBOX_SCHEMA'));
+    if (kind === 'mysql') {
+      // The new table has no records, although the effects are there.
+      expect(await second.exitCode()).toBe(1);
+      const [, ...statements] = /^ +- .*(DELETE .*?); (INSERT .*?);/m.exec(second.stderr) ?? [];
+      await runSql(server.url('shop'), ...statements);
+      folder.start(['run'], { env });
+    }
     await paid(1, 2);
   },
 );

@@ -31,7 +31,7 @@ async function replayAsTold(shop: Shop, { remedy }: StrandlineError): Promise<vo
 }
 
 async function acceptAsTold(db: InboxDatabase, { remedy }: StrandlineError): Promise<void> {
-  const [, ...statements] = /Run there: (DELETE .*?); (INSERT .*?);/.exec(remedy) ?? [];
+  const [, ...statements] = /(DELETE .*?); (INSERT .*?);/.exec(remedy) ?? [];
   for (const statement of statements) await db.run(statement);
 }
 

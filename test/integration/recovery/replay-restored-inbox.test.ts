@@ -307,7 +307,7 @@ describe('on postgres, a replay', () => {
       if (ctx.replay && isBroken && event.key === 'b') throw new PermanentError('broken');
       return append(tx, event, ctx);
     };
-    await shop.start({ handle: shop.db.handler(effect) });
+    await shop.start({ handle: shop.db.handler(effect, UNCHECKED) });
     await shop.commit('c');
     const restore = await shop.backUp();
     await shop.commit('a');

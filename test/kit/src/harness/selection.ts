@@ -167,6 +167,13 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       'on mysql, a replay into an inbox refuses a range that reaches back further than the records',
     ],
   },
+  'an inbox that has gone back': {
+    file: 'integration/failover/inbox-lost-effects',
+    tests: [
+      'on postgres, a pipeline whose inbox has been restored stops before the next effect, until the printed replay has run, with an inbox',
+      'on mysql, a pipeline whose inbox has been restored goes on once the loss is accepted',
+    ],
+  },
   "an ORM's inbox": {
     file: 'integration/orms/orm-inbox-app',
     tests: ["on postgres prisma: with init's config"],

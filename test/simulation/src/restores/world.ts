@@ -84,7 +84,7 @@ export class RestoreWorld {
   /** Follows the remedy if the pipeline has stopped: a replay, and if that has not ended the stop, the acceptance. */
   async #answerStop(): Promise<void> {
     const [owner, table] = [this.#owner, this.#table];
-    if (owner?.failure == null) return;
+    if (typeof owner?.failure !== 'string') return;
     if (owner.failure !== 'INBOX_EFFECTS_LOST' || table.lost().length === 0)
       this.#broken('the pipeline stops although nothing is lost', owner.failure);
     this.seen.stops += 1;

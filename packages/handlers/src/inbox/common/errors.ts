@@ -45,8 +45,8 @@ export type InboxErrorCode =
    */
   | 'INBOX_POOL_EXHAUSTED'
   /**
-   * The inbox's database has gone back, as in a failover or restore, and lacks effects that it had committed. The pipeline has stopped
-   * before the next event of an affected key. Run the replay in the message, which applies only what the inbox lacks.
+   * The inbox's table lacks the records of committed effects, so the pipeline has stopped before the next event of an affected key. After
+   * a failover or restore, run the replay in the message. If only that table was emptied or dropped, run the message's SQL instead.
    */
   | 'INBOX_EFFECTS_LOST'
   /**
@@ -277,16 +277,20 @@ export function effectsLostError({ table, newest, from, accept }: LostEffects): 
       : advise`Run ${strandline('replay', '--from', new Date(from).toISOString())}, which applies only what the inbox lacks`;
   return new InboxError(
     'INBOX_EFFECTS_LOST',
-    `The database of the inbox has gone back, as in a failover or restore: ${table} lacks the record of an effect that it committed at ${new Date(newest).toISOString()}, and earlier effects may be gone too.`,
+    `The inbox's table ${table} lacks the record of an effect that was committed at ${new Date(newest).toISOString()}. If its database has gone back, as in a failover or restore, it has lost that effect and perhaps earlier ones.`,
     question(
-      'Can the database with those effects be brought back?',
-      ['it can', "Make the inbox's address lead to it, and start the pipeline."],
-      ['it cannot', advise`${apply}, and start the pipeline.`],
+      'Has the database lost effects?',
       [
-        `that ${command} has succeeded and this error remains, or this is a further database with the name of another inbox's`,
-        `Run there: ${accept}`,
+        'it has, and the former one still exists',
+        "Make the inbox's address lead to that, and start the pipeline.",
       ],
-      ['you do not need them', givingUp('Run the same statements.', 'the lost effects')],
+      ['it has, and the former one is gone', advise`${apply}, and start the pipeline.`],
+      [
+        "it has not, because only this table was emptied or dropped, or another inbox's database has the same name",
+        `A replay would repeat effects. Run this there, and start the pipeline: ${accept}`,
+      ],
+      [`that ${command} has succeeded, and this error remains`, 'Run the same statements.'],
+      ['you do not need the lost effects', givingUp('Run the same statements.', 'the lost effects')],
     ),
   );
 }

@@ -360,12 +360,16 @@ export class Inbox<Tx> {
     const found = await connection.record({ ...records, witnesses, lead }, live, ctx);
     const { existing, existingAlso, related, lacking } = found;
     if (lacking.length > 0) return { lacking };
+    const ignored = required && (await this.lasting.ignoredOf(events));
     let fresh = events;
+    let kept = events.length;
     const committed = (): void => {
-      if (required !== null) this.#witnesses?.committed(required, { ...found, events, digests, fresh }, ctx);
+      if (required === null) return;
+      const withEffects = new Set(events.slice(0, kept).filter((event) => ignored?.has(event) !== true));
+      this.#witnesses?.committed(required, { ...found, events, digests, fresh, withEffects }, ctx);
     };
     const unrecordFrom = async (event: OutboxEvent): Promise<void> => {
-      const kept = events.indexOf(event);
+      kept = events.indexOf(event);
       await unrecord(connection, records, existing, digests.slice(0, kept));
       if (live !== undefined) await unrecord(connection, live, existingAlso, liveDigests.slice(0, kept));
     };

@@ -77,6 +77,12 @@ export class LastingRecords implements InboxAccess {
     return error && { problem: error.message.replace(` ${error.remedy}`, ''), remedy: error.remedy };
   }
 
+  /** The events that a `routeEffect` ignores. A replay leaves them out, so it would not bring their records back. */
+  async ignoredOf(events: readonly OutboxEvent[]): Promise<ReadonlySet<OutboxEvent>> {
+    const answers = await this.#effect?.lookUp({ replay: '', live: null, outboxServer: null }, events);
+    return new Set(events.filter((_, index) => answers?.[index]?.state === 'ignored'));
+  }
+
   /** Whether the call belongs to a replay that uses these records. */
   isUsedBy(ctx: HandlerContext): boolean {
     const run = ctx.replayRun ?? null;

@@ -61,6 +61,8 @@ export interface Outcome extends Found {
   readonly events: readonly OutboxEvent[];
   readonly digests: readonly EventDigests[];
   readonly fresh: readonly OutboxEvent[];
+  /** Only these can be witnesses. The others are ignored, or a shared transaction has deleted their records. */
+  readonly withEffects: ReadonlySet<OutboxEvent>;
 }
 
 export class WitnessCheck {
@@ -111,7 +113,7 @@ export class WitnessCheck {
 
   /** Tells the pipeline of a transaction that has committed. */
   committed({ identity, due, at }: Requirement, outcome: Outcome, ctx: HandlerContext): void {
-    const { events, digests, fresh, existing, related } = outcome;
+    const { events, digests, fresh, withEffects, existing, related } = outcome;
     const { inbox, home } = identity;
     const since = Math.min(
       fresh.reduce((oldest, event) => Math.min(oldest, committedAt(event)), at),
@@ -121,11 +123,12 @@ export class WitnessCheck {
       const witness = { inbox, home, digest, at: time, since: Math.min(since, time), kind };
       callRecordOf(ctx)?.witnesses?.add(witness, due);
     };
-    // A shared transaction may have deleted the records of the others.
-    const [first] = fresh;
+    const first = fresh.find((event) => withEffects.has(event));
     if (first === undefined) {
       // The effects may be from just before a crash, so that no saved witness stands for them.
-      for (const [index, event] of [...events.entries()].slice(-MAX_FOUND)) {
+      for (const [index, event] of [...events.entries()]
+        .filter(([, one]) => withEffects.has(one))
+        .slice(-MAX_FOUND)) {
         const id = digests[index]?.id ?? '';
         const recordedAt = related.find(({ digest }) => digest === id)?.recordedAt;
         add('found', id, Math.floor(Math.min(at, committedAt(event), recordedAt ?? at)));
