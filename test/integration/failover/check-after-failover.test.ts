@@ -101,6 +101,33 @@ test('rows that a promoted server omits precede the later ones', async () => {
   expect(await site.pipeline.verify()).toMatchObject({ verdict: 'complete' });
 });
 
+test.each([
+  ['has omitted another', [4], [1, 3, 2, 4, 5]],
+  ['is whole', [], [1, 3, 5]],
+])('after a skipped row, a start asks about a log that %s', async (_, omitted, ids) => {
+  await using site = await Site.with(SERIAL);
+  await site.release();
+  await site.sql(row(2));
+  await site.define().offset.set('now');
+  await site.start();
+  await site.sql(row(3));
+  await site.delivers(1, 3);
+  await site.release();
+  if (omitted.length > 0) await site.omit(...omitted);
+  await site.sql(row(5));
+  await site.promote();
+
+  await site.start();
+  const { message, remedy } = await site.failure('PIPELINE_LOG_INCOMPLETE');
+  expect(message).toContain('Either a move of the offset has skipped them, or the new log omits them');
+  const [, position = ''] = /offsets set '?([^'` ]+)/.exec(remedy) ?? [];
+  await using operator = site.define();
+  if (omitted.length > 0) await operator.repair({ review: () => undefined });
+  else expect(await operator.offset.set({ position })).toMatchObject({ isLogUnchecked: true });
+  await site.start();
+  await site.delivers(...ids);
+});
+
 test('without a free replication slot, delivery waits for the check, and the status says why', async () => {
   await using site = await Site.with(SERIAL, { max_replication_slots: '3' });
   await site.release();

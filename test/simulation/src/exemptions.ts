@@ -188,12 +188,6 @@ export const EXEMPTIONS = {
       'the only recorded row was undeliverable, and is corrected before the log is lost',
     ],
   },
-  takenForSkipped: {
-    page: 'docs/reference/rare-faults.md',
-    sentence:
-      'The pipeline can mistake the omitted row for one of those that you skipped, and then only warns.',
-    neededBy: ['recovery', 'a new log omits a row with an old id, after an operator has skipped another'],
-  },
   undeletedRow: {
     page: 'docs/guides/verify.md',
     sentence:

@@ -104,6 +104,11 @@ const MOVES: readonly (readonly [OffsetMove, string, string])[] = [
     'orders: 0/20:0 → 0/30:0\n',
   ],
   [
+    { from: '0/20:0', to: '0/20:0', direction: 'none', bytes: 0, isLogUnchecked: true },
+    'to 0/20:0? The server has changed, and rows that its log omits may be skipped.',
+    'orders: 0/20:0 → 0/20:0\nThe server has changed',
+  ],
+  [
     { from: 'snapshot:7', to: '0/30:0', direction: 'forward', bytes: null },
     'The unfinished snapshot or repair is given up.',
     'orders: snapshot:7 → 0/30:0\n',

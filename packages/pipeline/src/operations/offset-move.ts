@@ -17,6 +17,8 @@ export interface OffsetMove {
   readonly bytes: number | null;
   /** Present if the SQL store was lost. The change gives up its dead letters, which the offset has passed. */
   readonly givesUpDeadLetters?: true;
+  /** Set if the server has changed, and no start has checked its log. Rows that it omits may be skipped too. */
+  readonly isLogUnchecked?: true;
 }
 
 export function moveOf(read: Offset | null, to: OffsetChange | null, state: LogState | null): OffsetMove {

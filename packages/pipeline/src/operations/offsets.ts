@@ -17,6 +17,7 @@ import {
   PipelineError,
   rangesInLog,
   recordsOf,
+  repairOf,
   replacing,
   saveMove,
   withSettledAhead,
@@ -237,9 +238,13 @@ export class OffsetOperations implements OffsetClient {
     state: LogState | null,
     review: Review = () => undefined,
   ): Promise<OffsetMove> {
-    if (by !== null && state !== null) await this.#checkRewind(by.watermark, state);
+    const checked = by === null || state === null ? {} : await this.#checkLog(by.watermark, state);
     const isLost = await isStoreLost(this.#config);
-    const move = { ...moveOf(read, by, state), ...(isLost && { givesUpDeadLetters: true as const }) };
+    const move = {
+      ...moveOf(read, by, state),
+      ...checked,
+      ...(isLost && { givesUpDeadLetters: true as const }),
+    };
     await review(move);
     // The review may have taken long.
     await mustNotRun(this.#context);
@@ -248,16 +253,16 @@ export class OffsetOperations implements OffsetClient {
     return move;
   }
 
-  async #checkRewind(position: Position, state: LogState): Promise<void> {
+  /** Refuses an unsafe move back, and finds what else the operator has to confirm. */
+  async #checkLog(position: Position, state: LogState): Promise<Pick<OffsetMove, 'isLogUnchecked'>> {
     const [config, { name: pipeline, signal, log }] = [this.#config, this.#context];
     const [{ history }, checkpoint] = [config, (await checkpointsOf(config)?.load(pipeline))?.checkpoint];
-    if (history !== undefined && checkpoint)
-      await checkRewind(
-        { ...config, history, opening: { pipeline, signal, log } },
-        state,
-        position,
-        checkpoint,
-      );
+    if (history === undefined || !checkpoint) return {};
+    const opening = { pipeline, signal, log };
+    await checkRewind({ ...config, history, opening }, state, position, checkpoint);
+    const recovery = await config.source.recovery?.(opening);
+    const seed = { ...checkpoint, watermark: repairOf(checkpoint.watermark)?.log ?? checkpoint.watermark };
+    return (await recovery?.isUnproven(seed)) === true ? { isLogUnchecked: true } : {};
   }
 
   async #save(name: string, read: Offset | null, by: OffsetChange | null): Promise<void> {

@@ -1,7 +1,9 @@
 import {
   advise,
   asSentence,
+  givingUp,
   isUndeliverable,
+  joined,
   keyChecksumOf,
   recordedTimeOf,
   REPAIR_STEPS,
@@ -82,11 +84,6 @@ export async function isUnproven(
   return false;
 }
 
-const RUN_VERIFY = warning(
-  'PIPELINE_LOG_INCOMPLETE',
-  advise`Run ${strandline('verify')}, which lists any missed rows.`,
-);
-
 /**
  * Returns the error that refutes a new server's log. Null if the server needs no check, or if the log has passed it. Throws if the check
  * is impossible.
@@ -96,22 +93,37 @@ export async function refuteLog(
   before: 'start' | 'repair',
 ): Promise<PipelineError | null> {
   if (!(await isUnproven(context.recovery, await loadProgress(context.config)))) return null;
-  const problem = await checkLog(context, before).catch((error: unknown) => {
+  return checkLog(context, before).catch((error: unknown) => {
     // A repair finds the gap again, and takes the rows from the table.
     if (before === 'repair' && context.recovery.gapOf(error) !== null) return null;
     throw error;
   });
-  return problem === null
-    ? null
-    : new PipelineError(
-        'PIPELINE_LOG_INCOMPLETE',
-        `The server has changed, and its log does not continue the saved offset: ${problem}.`,
-        asSentence(REPAIR_STEPS),
-      );
 }
 
-export function asGap(refutation: StrandlineError, kind: LogGap['kind']): LogGap {
-  return { kind, code: refutation.code, problem: problemOf(refutation) };
+function refutation(problem: string): PipelineError {
+  return new PipelineError(
+    'PIPELINE_LOG_INCOMPLETE',
+    `The server has changed, and its log does not continue the saved offset: ${problem}.`,
+    asSentence(REPAIR_STEPS),
+  );
+}
+
+/** Nothing records which rows an earlier move of the offset has skipped. */
+function skippedOrOmitted(id: string, { watermark }: OffsetSeed): PipelineError {
+  const continues = advise`If you have skipped all of them on purpose, run ${strandline('offsets', 'set', watermark)}.`;
+  return new PipelineError(
+    'PIPELINE_LOG_INCOMPLETE',
+    `The server has changed, and rows such as ${id} are missing. Either a move of the offset has skipped them, or the new log omits them.`,
+    joined([
+      advise`${strandline('verify')} lists them.`,
+      givingUp(continues, 'the listed rows'),
+      advise`Otherwise ${REPAIR_STEPS}`,
+    ]),
+  );
+}
+
+export function asGap(error: StrandlineError, kind: LogGap['kind']): LogGap {
+  return { kind, code: error.code, problem: problemOf(error) };
 }
 
 /** The first events that the log has after the offset, by id. */
@@ -123,7 +135,7 @@ interface FirstEvents {
   readonly followsGap: boolean;
 }
 
-async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Promise<string | null> {
+async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Promise<PipelineError | null> {
   const { config, source, pipeline, signal, log } = context;
   const opening = { pipeline, signal, log };
   const checked = await loadOffset(context);
@@ -131,41 +143,33 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
   const first = await readFirstEvents(context, offset);
   const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
   const shifted = await findShifted(context, timeline, first, checked);
-  if (shifted !== null) return `row ${shifted} is not where it was on the former server`;
+  if (shifted !== null) return refutation(`row ${shifted} is not where it was on the former server`);
   if (first.followsGap && first.events.size === 0) return null;
   const comparison = new Comparison(context, { isStrict: true });
   try {
     const { report, gaps, serverDoubt } = await comparison.run(undefined);
     // A covered gap cannot explain a missing row, because a snapshot or the running repair has its rows.
     const hasOpenGap = gaps.some(({ isCovered }) => !isCovered);
-    // An operator who has set the offset on this server has passed over the missing rows.
+    // An operator who has set the offset on this server has confirmed that it passes over the missing rows.
     const isSkipped = hasOpenGap && !(await context.recovery.isUnproven(offset));
     const isPassed = passedBy(timeline, offset.watermark);
     let unexplained = 0;
     for await (const page of comparison.missing()) {
       const rows = await unskipped(context, page, isPassed);
-      // Without a gap, any missing row refutes the log. A gap explains missing rows, but only ones that precede the
-      // log. If the log has a key's event 4 and the same key's row 5 is missing, the log has omitted 5.
-      const [late] =
-        report.gap !== null || hasOpenGap
-          ? await sortedAfter(context, rows, [...first.events.values()], 'one of its key')
-          : rows;
-      // If an operator has skipped the row, a start accepts that. A repair cannot, because it would deliver the row
-      // before the earlier event of its key.
-      if (late !== undefined && (!isSkipped || before === 'repair')) return `it omits row ${late.id}`;
-      // Rows that an operator skipped long ago are still missing, and must not refute every later server. So with an
-      // earlier gap, a missing row refutes the log only if it sorts after all of the newest recorded events.
-      const [newest] =
-        report.gap === null && hasOpenGap && !isSkipped
-          ? await sortedAfter(context, rows, comparison.recent.slice(-COMPARED_EVENTS), 'all')
-          : [];
-      if (newest !== undefined) return `it omits row ${newest.id}`;
       unexplained += rows.length;
+      // A repair cannot accept that, because it would deliver such a row before the earlier events of its key.
+      if (isSkipped && before === 'start') continue;
+      // Any missing row refutes the log, unless a gap at the offset explains it. That explains only rows that precede the
+      // log. If the log has a key's event 4 and the same key's row 5 is missing, the log has omitted 5.
+      const isAtGap = report.gap !== null || isSkipped;
+      const [row] = isAtGap ? await sortedAfter(context, rows, [...first.events.values()]) : rows;
+      if (row === undefined) continue;
+      return hasOpenGap && !isAtGap ? skippedOrOmitted(row.id, offset) : refutation(`it omits row ${row.id}`);
     }
     // A gap further on in the log does not explain the rows before it, which a start would pass.
     if (report.gap !== null)
       return before === 'start' && !first.followsGap && unexplained > 0
-        ? 'it may omit rows before a gap'
+        ? refutation('it may omit rows before a gap')
         : null;
     if (serverDoubt !== null) {
       log.warn(
@@ -174,16 +178,10 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       );
       await timeline.notes.setDoubt('reused ids', serverDoubt, { isAccepted: false });
     }
-    if (unexplained === 0)
-      log.info(
-        { rows: report.rows, isBounded: comparison.isBounded },
-        'the server has changed, and its log has passed the check',
-      );
-    else
-      log.warn(
-        { missing: unexplained, ...RUN_VERIFY },
-        'the server has changed, and the missing rows seem to be those of an earlier gap; run verify',
-      );
+    log.info(
+      { rows: report.rows, skipped: unexplained, isBounded: comparison.isBounded },
+      'the server has changed, and its log has passed the check',
+    );
     return null;
   } finally {
     await comparison.close();
@@ -234,15 +232,11 @@ async function unskipped(
   });
 }
 
-/**
- * The `rows` that the table's sort column puts after all of the `others`, or after one of the `others` that has the
- * same key.
- */
+/** The `rows` that the table's order puts after one of the `others` that has the same key. */
 async function sortedAfter(
   { outbox }: VerifyContext,
   rows: readonly MissingRow[],
   others: readonly Pick<OutboxEvent, 'id' | 'key'>[],
-  after: 'all' | 'one of its key',
 ): Promise<readonly MissingRow[]> {
   const tables = await outbox.orderValues([...rows, ...others].map(({ id }) => id));
   return tables.flatMap(({ ranks }) => {
@@ -252,10 +246,7 @@ async function sortedAfter(
     );
     return rows.filter(({ id, key }) => {
       const own = valueOf(id);
-      if (own === undefined) return false;
-      return after === 'all'
-        ? sorted.every(({ value }) => value < own) && (sorted.length > 0 || others.length === 0)
-        : sorted.some((other) => other.key === key && other.value < own);
+      return own !== undefined && sorted.some((other) => other.key === key && other.value < own);
     });
   });
 }

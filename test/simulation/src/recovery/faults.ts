@@ -111,14 +111,15 @@ export class Faults {
     this.mayStop ||= allowFor('noFingerprint', !hasWholeRecord);
   }
 
-  warnedOfEarlierGap(): void {
+  /** An operator has confirmed that a move of the offset may skip the rows that a new server's log omits. */
+  gaveUpOmitted(): void {
     const { oracle, database, offsets } = this.#world;
     const read = pointOf(offsets.saved(PIPELINE)?.watermark ?? '0/0');
     // The log after the offset also omits an unread row that a shift has put before it.
     const hidden = [...this.#unshifted].flatMap(([row, point]) =>
       point > read && row.point <= read ? row : [],
     );
-    if (allowFor('takenForSkipped', this.wasOffsetSet)) oracle.passed([...database.omitted, ...hidden]);
+    oracle.passed([...database.omitted, ...hidden]);
   }
 
   /** Takes the copy that the fault goes back to, and returns the fault. */

@@ -1,4 +1,4 @@
-import type { LogTarget } from '@strandline/pipeline';
+import type { LogTarget, OffsetMove } from '@strandline/pipeline';
 import { Client } from './client.js';
 import { GONE } from './continuity.js';
 import { rowNumberOf } from './events.js';
@@ -211,11 +211,12 @@ export class Operator {
   #setOffset(target: LogTarget | 'earliest' | 'now'): Promise<Outcome<unknown>> {
     const world = this.#world;
     const { oracle, database } = world;
-    const review = ({ from, to }: Readonly<Record<'from' | 'to', string | null>>): void => {
+    const review = ({ from, to, isLogUnchecked }: OffsetMove): void => {
       const point = pointOf(to ?? '');
       oracle.passed(oracle.owed.filter((row) => row.system !== database.system || row.point <= point));
       // A row that the log omits has its place in the repair, so a move out of that passes it too.
       if (from?.startsWith('snapshot:') === true) oracle.passed([...database.omitted]);
+      if (isLogUnchecked === true) world.faults.gaveUpOmitted();
       world.faults.offsetSet();
     };
     return world.runIn(new Client(world, 'offsets set'), COMMAND_TIMEOUT, async ({ offset }) => {

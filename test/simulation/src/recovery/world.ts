@@ -247,7 +247,6 @@ export class World implements Facts {
 
   loggerOf({ name }: Process): Logger {
     const write = (fields: object, message: string): void => {
-      if (message.includes('those of an earlier gap')) this.faults.warnedOfEarlierGap();
       this.faults.said(message);
       this.seen.bounded += Number('isBounded' in fields && fields.isBounded === true);
       this.seen.unbounded += Number(message.endsWith('comparing all rows'));

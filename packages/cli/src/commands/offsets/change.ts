@@ -14,6 +14,7 @@ export interface ChangeOptions extends PipelineFlags {
 }
 
 const INBOX = advise`If its handler uses an inbox, that will skip the events it has recorded. To fill an emptied table again, run ${strandline('rebuild')}.`;
+const OMITTED = advise`The server has changed, and rows that its log omits may be skipped. ${strandline('verify')} lists them.`;
 
 const LOST_STORE = advise`This gives up the dead letters of the lost SQL store, so a key that was parked continues without its waiting events. A pipeline with an outbox table starts only after ${strandline('verify', '--accept')} has confirmed that, or ${strandline('verify', '--repair')} has delivered the table again.`;
 
@@ -41,10 +42,12 @@ function positionText(position: string | null): string {
 }
 
 function effect(move: OffsetMove, pipeline: string): string {
-  const inLog = effectInLog(move, pipeline);
-  if (move.givesUpDeadLetters !== true) return inLog;
-  const lost = pasteable(LOST_STORE, pipeline).remedy;
-  return move.direction === 'none' ? lost : `${inLog} ${lost}`;
+  const losses = [
+    ...(move.givesUpDeadLetters === true ? [LOST_STORE] : []),
+    ...(move.isLogUnchecked === true ? [OMITTED] : []),
+  ].map((loss) => pasteable(loss, pipeline).remedy);
+  const inLog = move.direction === 'none' && losses.length > 0 ? [] : [effectInLog(move, pipeline)];
+  return [...inLog, ...losses].join(' ');
 }
 
 function effectInLog({ from, to, direction, bytes }: OffsetMove, pipeline: string): string {
