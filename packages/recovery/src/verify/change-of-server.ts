@@ -34,7 +34,9 @@ import { checksumOf, recordsOfId, wasUndeliverable } from '../history/entries.js
 import { hasExpired, planOf } from '../history/spans.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
-import { eventsUntil } from '../repair/unread-ids.js';
+import { stretchesOf } from '../coverage/divide.js';
+import { eventsUntil, readIds } from '../repair/unread-ids.js';
+import { IdJoin } from '../support/id-join.js';
 import { waitingLetters } from './parked-keys.js';
 import { Comparison } from './comparison.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
@@ -144,6 +146,8 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
   const timeline = await Timeline.read({ ...config, opening }, await source.inspect(opening));
   const shifted = await findShifted(context, timeline, first, checked);
   if (shifted !== null) return refutation(`row ${shifted} is not where it was on the former server`);
+  if (await omitsRepeats(context, timeline, first))
+    return refutation('it omits recorded events that are due to be delivered again');
   if (first.followsGap && first.events.size === 0) return null;
   const comparison = new Comparison(context, { isStrict: true });
   try {
@@ -210,6 +214,31 @@ async function readFirstEvents(context: VerifyContext, offset: OffsetSeed): Prom
     break;
   }
   return { events, after: reader.start, through, followsGap };
+}
+
+/**
+ * After a move back, the history reaches further than the first events. Its ids account for their rows, so only the log can show that
+ * one of them would not come again, and leave its key on an older event.
+ */
+async function omitsRepeats(
+  { signal }: VerifyContext,
+  timeline: Timeline,
+  { events, through: after }: FirstEvents,
+): Promise<boolean> {
+  if (events.size < COMPARED_EVENTS) return false;
+  const through = timeline.state.head;
+  const join = new IdJoin();
+  try {
+    for (const stretch of stretchesOf(timeline, { after, until: through }))
+      if (stretch.step?.isTable === false)
+        for await (const page of entriesOf(timeline, stretch, { content: false }))
+          await join.addRows(page.map(({ id }) => id));
+    if (join.rows === 0) return false;
+    await readIds(await timeline.openLog(after), through, (ids) => join.addKnown('delivered', ids), signal);
+    return (await join.join(signal)).delivered < join.rows;
+  } finally {
+    await join.close();
+  }
 }
 
 /**

@@ -32,10 +32,10 @@ export const moves: readonly Found[] = [
     name: 'a failover follows a move back, and its log omits an event that is over 1,000 events ahead',
     scenario: scenario(
       1,
-      { log: 'binlog', checks: true, slowest: 0 },
+      { log: 'binlog', checks: true, slowest: 0, onGap: 'repair' },
       {
         commits: [
-          ...Array.from({ length: 18 }, (_, index) => commit(index * 10, 'bc'.repeat(45))),
+          ...Array.from({ length: 17 }, (_, index) => commit(index * 10, 'bc'.repeat(45))),
           commit(2800, 'a'),
           commit(3000, 'a'),
         ],
