@@ -17,7 +17,14 @@ import { PIPELINE } from './fixtures.js';
 export const OUTBOX_DDL =
   'create table outbox (id bigint primary key, k varchar(20), type varchar(20), payload text)';
 
-export const OUTBOX = { table: 'outbox', id: 'id', key: 'k', type: 'type', payload: 'payload' } as const;
+export const OUTBOX = {
+  table: 'outbox',
+  id: 'id',
+  key: 'k',
+  type: 'type',
+  payload: 'payload',
+  snapshotOrder: ['id'],
+} as const;
 
 /** A replay of several keys, of which the first has no event. */
 export function keyReplay(fillers: Readonly<Record<number, string>> = {}): ReplayOptions {

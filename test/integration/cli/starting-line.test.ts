@@ -207,8 +207,8 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
       expect(await shop.setUp()).toMatch(/No column of \S+outbox gives the order/);
       await write('b', 'a');
       const { code, stdout } = await shop.ask('setup');
-      expect([code, stdout]).toEqual([1, expect.stringContaining('cannot be delivered in order')]);
-      expect(await shop.refusal()).toContain('cannot be delivered in order');
+      expect([code, stdout]).toEqual([1, expect.stringContaining('cannot be delivered in a known order')]);
+      expect(await shop.refusal()).toContain('cannot be delivered in a known order');
     });
   });
 

@@ -37,7 +37,7 @@ async function shop(kind: DatabaseKind, mapping: OutboxTableOptions) {
     table: 'outbox',
     key: { column: 'body', path: 'orderId' },
     payload: 'body',
-    snapshotOrder: ['created_at'],
+    snapshotOrder: ['created_at', 'n'],
     ...mapping,
   };
   const source = (isPostgres ? postgres : mysql)({ url: db.url, outbox, start: 'snapshot' });

@@ -16,6 +16,7 @@ const MAPPING = {
   key: { column: 'body', path: 'order' },
   type: 'type',
   payload: { column: 'body', path: 'data' },
+  snapshotOrder: ['id'],
 };
 
 const BATCHES = { postgres: { across: 'keys' }, mysql: { max: 10 }, mariadb: undefined };

@@ -97,7 +97,7 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
     expect(stage.ids).toEqual(['-1', '9', '10', '100']);
   });
 
-  test('stops at a NULL in an order column, and continues once the row has a value', async () => {
+  test('stops before any row at a NULL in an order column, and continues once the row has a value', async () => {
     await using outbox = await testOutbox(kind);
     await using session = await outbox.session();
     await using stage = new SnapshotStage(outbox, { outbox: { snapshotOrder: ['n'] } });
@@ -107,10 +107,11 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
     {
       await using failing = stage.define();
       await expect(failing.start().then(() => failing.finished)).rejects.toMatchObject({
-        code: kind === 'postgres' ? 'PG_SNAPSHOT_ORDER' : 'MYSQL_SNAPSHOT_ORDER',
+        code: 'PIPELINE_ORDER_UNKNOWN',
         message: expect.stringMatching(/NULL/) as string,
       });
     }
+    expect(stage.ids).toEqual([]);
     await session.run('UPDATE outbox SET n = id');
     await stage.start();
     await stage.untilHandled(ids);

@@ -6,7 +6,7 @@ import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } f
 import { expect } from 'vitest';
 import { compareBothWays, type Outcome } from '../../kit/src/both-ways.js';
 import { Cluster } from '../shared/postgres-cluster.js';
-import { connect, Deployment, run } from '../shared/postgres-deployment.js';
+import { connect, Deployment, MAPPING, run } from '../shared/postgres-deployment.js';
 
 const VERSION = '16';
 const COLUMNS = {
@@ -95,6 +95,8 @@ export class Site extends Deployment {
   private constructor(ids: Ids) {
     super();
     this.#ids = ids;
+    const snapshotOrder = [ids === 'uuid' ? 'created_at' : 'id'];
+    this.options = { ...this.options, outbox: { ...MAPPING, snapshotOrder } };
   }
 
   override define(): Pipeline {

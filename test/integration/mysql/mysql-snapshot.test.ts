@@ -23,7 +23,7 @@ function settledUpTo(...row: readonly (string | undefined)[]): (offset: Offset) 
 describe.each(['mysql', 'mariadb'] as const)('a start snapshot on %s', (kind) => {
   test('resumes across pages when it is ordered by several columns, one of them binary', async () => {
     await using outbox = await MysqlTestOutbox.create(kind);
-    await using stage = new SnapshotStage(outbox, { outbox: { snapshotOrder: ['created_at'] } });
+    await using stage = new SnapshotStage(outbox, { outbox: { snapshotOrder: ['created_at', 'id'] } });
     await recreate(outbox, 'id binary(16) primary key, created_at datetime(6)');
     // The ids descend among rows with the same time, and end in zero bytes.
     const hex = (n: number): string => `${(10_000 - n).toString(16).padStart(8, '0')}${'00'.repeat(12)}`;
@@ -81,7 +81,7 @@ describe.each(['mysql', 'mariadb'] as const)('a start snapshot on %s', (kind) =>
       );
     };
     const order = { code: 'MYSQL_SNAPSHOT_ORDER' };
-    expect(await outcome('id varchar(9) primary key')).toMatchObject(order);
+    expect(await outcome('id varchar(9) primary key')).toBe('started');
     expect(await outcome('id int')).toMatchObject(order);
     expect(await outcome('id int primary key, d double', 'd')).toMatchObject(order);
     expect(await outcome('id int primary key, e json', 'e')).toMatchObject(order);

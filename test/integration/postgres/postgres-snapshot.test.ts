@@ -421,29 +421,22 @@ describe('several processes that start for the first time at once', () => {
 });
 
 describe('the snapshot order', () => {
-  test.each(['uuid', 'text', 'numeric'])(
-    'is required for an id of type %s, and is checked before the slot is created',
-    async (type) => {
-      await using app = await App.withTables(
-        `CREATE TABLE outbox (id ${type} PRIMARY KEY, key text, payload text, at timestamptz, n int)`,
-      );
-      await app.sql(
-        `INSERT INTO outbox VALUES (${type === 'uuid' ? 'gen_random_uuid()' : `'7'`}, 'b', '', '2026-01-02', 1)`,
-      );
-      await app.sql(
-        `INSERT INTO outbox VALUES (${type === 'uuid' ? 'gen_random_uuid()' : `'8'`}, 'a', '', '2026-01-01', 1)`,
-      );
-      const refused = await app.refusal(app.define({ start: 'snapshot' }));
-      expect(refused).toMatchObject({ code: 'PG_SNAPSHOT_ORDER' });
-      expect(refused.message).toContain(`The id id of public.outbox is of type ${type}`);
-      expect(await app.hasSlot()).toBe(false);
-      const outbox = { ...app.source.outbox, snapshotOrder: ['n', 'at'] };
-      const pipeline = await app.start({ start: 'snapshot', outbox });
-      await app.untilHandled(2);
-      expect(app.handled.map(({ key }) => key)).toEqual(['a', 'b']);
-      await app.stop(pipeline);
-    },
-  );
+  test.each(['uuid', 'text', 'numeric'])('is followed with an id of type %s', async (type) => {
+    await using app = await App.withTables(
+      `CREATE TABLE outbox (id ${type} PRIMARY KEY, key text, payload text, at timestamptz, n int)`,
+    );
+    await app.sql(
+      `INSERT INTO outbox VALUES (${type === 'uuid' ? 'gen_random_uuid()' : `'7'`}, 'b', '', '2026-01-02', 1)`,
+    );
+    await app.sql(
+      `INSERT INTO outbox VALUES (${type === 'uuid' ? 'gen_random_uuid()' : `'8'`}, 'a', '', '2026-01-01', 1)`,
+    );
+    const outbox = { ...app.source.outbox, snapshotOrder: ['n', 'at'] };
+    const pipeline = await app.start({ start: 'snapshot', outbox });
+    await app.untilHandled(2);
+    expect(app.handled.map(({ key }) => key)).toEqual(['a', 'b']);
+    await app.stop(pipeline);
+  });
 
   test('by a column that does not exist is refused before the slot is created', async () => {
     await using app = await App.create();

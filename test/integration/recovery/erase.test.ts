@@ -266,7 +266,12 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
       'shard varchar(9), at timestamp(3) not null, k varchar(9), body text, primary key (shard, at)';
     const shop = await emptyOutbox(kind, `create table outbox (${columns})`);
     await shop.db.run(`create table second (${columns})`);
-    const mapping = { id: { column: 'body', path: ['id'] }, key: ['shard', 'k'], payload: 'body' };
+    const mapping = {
+      id: { column: 'body', path: ['id'] },
+      key: ['shard', 'k'],
+      payload: 'body',
+      snapshotOrder: ['at'],
+    };
     const options = (): Options => ({
       source: sourceOf(shop, { outboxes: ['outbox', 'second'].map((table) => ({ table, ...mapping })) }),
     });

@@ -394,7 +394,9 @@ describe('a gap stops the pipeline, and the error names the condition', () => {
     await app.loseLog();
     await app.sql(insert);
 
-    expect(await refusal(app)).toMatch(/refused\. It needs a column that gives the order/);
+    expect(await refusal(app)).toMatch(
+      /refused\. It needs confirmation\. Rows .* no column gives their order/,
+    );
   });
 
   test('when a restored backup has grown past the offset', async () => {

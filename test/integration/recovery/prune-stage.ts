@@ -22,7 +22,7 @@ import { Stage } from '../shared/stage.js';
 /** Pruning options with which one round follows another at once. */
 export const CONTINUOUSLY = { every: 100, duty: 1 };
 
-const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payload' };
+const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payload', snapshotOrder: ['id'] };
 
 /** Several pipelines on one outbox and one offset store. Each records the ids that it has handled. */
 export class PruneStage extends Stage<[name: string, prune?: PruneOptions, start?: 'now' | 'snapshot']> {

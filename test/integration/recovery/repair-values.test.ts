@@ -8,18 +8,17 @@ afterAll(() => servers[Symbol.asyncDispose]());
 
 const REST = 'k varchar(20) not null, payload text';
 
-function columnsOf(kind: DatabaseKind, ids: 'serial' | 'uuid' | 'assigned'): string {
+function columnsOf(kind: DatabaseKind, ids: 'serial' | 'uuid'): string {
   const time =
     kind === 'postgres'
       ? 'created_at timestamptz not null default clock_timestamp()'
       : 'created_at datetime(6) not null default current_timestamp(6)';
-  if (ids === 'assigned') return `id bigint primary key, ${REST}, ${time}`;
   if (ids === 'uuid') return `id varchar(36) primary key, ${REST}, ${time}`;
   return `id ${kind === 'postgres' ? 'bigserial' : 'bigint auto_increment'} primary key, ${REST}`;
 }
 
 /** With the generated config and role. */
-async function project(kind: DatabaseKind, ids: 'serial' | 'uuid' | 'assigned'): Promise<VerifyProject> {
+async function project(kind: DatabaseKind, ids: 'serial' | 'uuid'): Promise<VerifyProject> {
   const app = await VerifyProject.create(kind, servers, columnsOf(kind, ids));
   if (kind !== 'postgres') await app.sql("set global time_zone = '+00:00'");
   if (ids === 'uuid') await app.sql('create index by_time on outbox (created_at)');
@@ -120,7 +119,6 @@ describe.each(databaseKinds)('a repair on %s', (kind) => {
   });
 });
 
-// The source only sorts the rows and reads their values. The choice between the columns is the same on every database.
 describe('a repair of ids that are taken in blocks', () => {
   async function lose(
     app: VerifyProject,
@@ -137,46 +135,18 @@ describe('a repair of ids that are taken in blocks', () => {
   }
 
   test.each([
-    ['postgres', 'the history', [1, 51, 2], [52, 3, 53, 4]],
-    ['postgres', 'a missing row', [1, 51], [2, 52, 3, 53]],
-    ['mysql', 'the history', [1, 51, 2], [52, 3, 53, 4]],
-    ['mariadb', 'a missing row', [1, 51], [2, 52, 3, 53]],
+    ['postgres', 'the history', [1, 51, 2], [52, 53]],
+    ['mysql', 'the history', [1, 51, 2], [52, 53]],
+    ['mariadb', 'a missing row', [1, 51], [2, 52]],
   ] as const)(
-    'on %s goes by the time if %s shows that the id is out of order',
+    'on %s stops if %s shows that the counter is out of order',
     async (kind, _, delivered, missed) => {
-      await using app = await project(kind, 'assigned');
+      await using app = await project(kind, 'serial');
       await lose(app, delivered, missed);
-      await app.start();
-      await app.untilHandled(...missed);
-      expect(app.handled('k').map(Number)).toEqual([...delivered, ...missed]);
+      await expect(app.start()).rejects.toThrow(/Rows 51 and 2 .* but id sorts them the other way/);
+      expect(app.handled('k')).toHaveLength(delivered.length);
     },
   );
-
-  test.each([
-    ['mysql', 'the id and the time disagree', [1, 2], [3, 51, 4], false, /id and created_at disagree/],
-    [
-      'mariadb',
-      'no other column is left',
-      [1, 51],
-      [2, 52],
-      true,
-      /Rows 51 and 2 .* but id sorts them the other way/,
-    ],
-    [
-      'postgres',
-      'nothing has shown its order',
-      [],
-      [1, 2],
-      true,
-      /no delivered rows show that it follows commit order/,
-    ],
-  ] as const)('on %s stops if %s', async (kind, _, delivered, missed, dropsTime, reason) => {
-    await using app = await project(kind, 'assigned');
-    if (dropsTime) await app.sql('alter table outbox drop column created_at');
-    await lose(app, delivered, missed);
-    await expect(app.start()).rejects.toThrow(reason);
-    expect(app.handled('k')).toHaveLength(delivered.length);
-  });
 });
 
 test('doctor warns of the time that a large table takes, and names the remedies', async () => {
@@ -191,7 +161,7 @@ test('doctor warns of the time that a large table takes, and names the remedies'
   expect((await repairCost(app)).remedy).toMatch(/prune.* synchronized/);
 });
 
-test('a counter that disagrees with the creation time is followed, with a warning', async () => {
+test('a counter that disagrees with the creation time is followed', async () => {
   await using app = await project('postgres', 'serial');
   await app.sql('alter table outbox add created_at timestamptz default now()');
   await app.start();
@@ -207,5 +177,4 @@ test('a counter that disagrees with the creation time is followed, with a warnin
   await app.start();
   await app.untilHandled(2, 3);
   expect(app.handled('k')).toEqual(['2', '3']);
-  expect(app.log.has('a repair follows the counter')).toBe(true);
 });

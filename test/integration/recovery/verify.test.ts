@@ -69,7 +69,7 @@ describe.each(databaseKinds)('on %s, with the config that init writes', (kind) =
     });
 
     const writer = writeFrom(app, 1_000);
-    expect(await repair(app)).toContain('commit order of missing rows is unknown');
+    expect(await repair(app)).toContain('listed and repaired in the order of id');
     expect(app.handled()).toEqual(expect.arrayContaining(texts(missed)));
     await app.start();
     expect(await app.verify()).toMatchObject({ code: 0, missing: 0 });
@@ -162,7 +162,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect([app.handled('a'), app.handled('b')]).toEqual([texts([1, 2, 7]), texts([3, 4, 5, 8])]);
   });
 
-  test('UUID rows that an operator skipped are repaired by creation time, before the unread log', async () => {
+  test('UUID rows that an operator skipped are repaired in the accepted order, before the unread log', async () => {
     await using app = await VerifyProject.create(
       kind,
       servers,
@@ -188,7 +188,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     await app.stop();
     await insert(4);
 
-    await repair(app);
+    await repair(app, ' --yes');
     expect(app.handled()).toEqual([2, 3].map(uuid));
     await app.start();
     await app.untilHandled(uuid(4));

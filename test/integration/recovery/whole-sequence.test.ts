@@ -165,7 +165,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect(await run(stage, { keys })).toMatchObject({ cleared: ['new'], keyCounts: { incomplete: 4 } });
   });
 
-  test('rows whose order is unknown refuse a rebuild, and only warn in a replay', async () => {
+  test('rows whose order is unknown refuse a rebuild and a replay, unless it is accepted', async () => {
     await using stage = await stageOn(kind);
     await stage.sql('create table t (id varchar(20) primary key, k varchar(20), payload text, n int)');
     await stage.sql("insert into t values ('z', 'two', '1', 1), ('y', 'two', '2', 2), ('x', 'one', '3', 3)");
@@ -181,9 +181,13 @@ describe.each(sourceKinds)('on %s', (kind) => {
     const fromTable = { ...EARLIEST, fromTable: true };
     expect(await run(stage, { ...fromTable, key: 'one' }, unordered)).toMatchObject({ complete: true });
     for (const selection of [{}, { key: 'two' }, { keys: ['two'] }]) {
-      const { ids, complete, omissions } = await run(stage, { ...fromTable, ...selection }, unordered);
-      expect({ complete, hasRows: ids.includes('y') }).toEqual({ complete: false, hasRows: true });
-      expect(omissions?.join()).toMatch(/outbox\.snapshotOrder/);
+      expect((await run(stage, { ...fromTable, ...selection }, unordered)).ids).toEqual([]);
+      const { ids, complete } = await run(
+        stage,
+        { ...fromTable, ...selection, acceptOrder: true },
+        unordered,
+      );
+      expect({ complete, hasRows: ids.includes('y') }).toEqual({ complete: true, hasRows: true });
     }
     const ordered = { source: sourceOf(stage, { table: 't', key: 'k', snapshotOrder: ['n'] }) };
     expect(await run(stage, { key: 'two' }, ordered)).toMatchObject({ ids: ['z', 'y'], complete: true });
@@ -191,7 +195,7 @@ describe.each(sourceKinds)('on %s', (kind) => {
 
   test('a rebuild does not follow ids that the history has seen out of order', async () => {
     await using stage = await stageOn(kind);
-    await stage.sql('create table t (id int primary key, k varchar(20), payload text)');
+    await stage.sql('create table t (id serial primary key, k varchar(20), payload text)');
     await stage.sql("insert into t values (51, 'a', '1'), (1, 'a', '2')");
     const options = { source: sourceOf(stage, { table: 't', key: 'k' }) };
     const owner = await stage.start(options);

@@ -22,7 +22,7 @@ import { explained } from './stage.js';
 
 export const PLAIN = 'create table outbox (id int, key text, payload text)';
 export const PARTITIONED = `${PLAIN} partition by list (id); create table rest partition of outbox default`;
-export const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payload' };
+export const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payload', snapshotOrder: ['id'] };
 
 export const row = (id: number): string => `insert into outbox values (${String(id)}, 'k', 'p${String(id)}')`;
 

@@ -10,7 +10,7 @@ import {
 } from 'strandline';
 import { Stage } from './stage.js';
 
-export const MAPPING = { id: 'id', key: 'k', payload: 'payload' } as const;
+export const MAPPING = { id: 'id', key: 'k', payload: 'payload', snapshotOrder: ['id'] } as const;
 
 interface SourceOptions extends Pick<PostgresOptions, 'url' | 'outbox' | 'start' | 'visibility'> {
   /** By default the pattern of all tenants. */

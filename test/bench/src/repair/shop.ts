@@ -229,15 +229,15 @@ function ddlOf(isPostgres: boolean, ids: IdType): readonly string[] {
   const columns = isPostgres
     ? {
         serial: 'id bigserial primary key',
-        uuid: 'id uuid primary key default gen_random_uuid(), created_at timestamptz not null default clock_timestamp()',
+        uuid: 'id uuid primary key default gen_random_uuid(), seq bigint generated always as identity, created_at timestamptz not null default clock_timestamp()',
       }
     : {
         serial: 'id bigint primary key auto_increment',
-        uuid: 'id char(36) primary key default (uuid()), created_at datetime(6) not null default (utc_timestamp(6))',
+        uuid: 'id char(36) primary key default (uuid()), seq bigint not null auto_increment unique, created_at datetime(6) not null default (utc_timestamp(6))',
       };
   const index = ids === 'uuid' ? ['create index outbox_created_at on outbox (created_at)'] : [];
   return [
-    `create table outbox (${columns[ids]}, k varchar(20) not null, type varchar(20) not null, payload ${isPostgres ? 'jsonb' : 'json'} not null)`,
+    `create table outbox (${columns[ids]}, k varchar(20) not null, type varchar(20) not null, payload ${isPostgres ? 'jsonb' : 'json'} not null)${isPostgres || ids === 'serial' ? '' : ' auto_increment = 1000000000000'}`,
     ...index,
     'create table numbers (n integer primary key)',
     `insert into numbers values ${Array.from({ length: CHUNK }, (_, n) => `(${String(n + 1)})`).join()}`,

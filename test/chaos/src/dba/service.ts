@@ -26,7 +26,16 @@ export class Service implements AsyncDisposable {
   static async init(folder: string, databaseUrl: string, redisUrl: string): Promise<Service> {
     const args = [
       ...['init', '--apply', '--url', databaseUrl, '--redis', redisUrl, '--name', PIPELINE, '--role', ROLE],
-      ...['--table', 'outbox', '--variables', '.env', '--out', 'strandline.config.mjs'],
+      ...[
+        '--table',
+        'outbox',
+        '--snapshot-order',
+        'id',
+        '--variables',
+        '.env',
+        '--out',
+        'strandline.config.mjs',
+      ],
     ];
     await promisify(execFile)(process.execPath, [COMMAND, ...args], { cwd: folder, env: ENVIRONMENT });
     // The operations check the stops, and their remedies as printed.

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { RowOrder } from '../../src/coverage/row-order.js';
+
+const TABLE = { table: 't', columns: ['at'], counter: null, upTo: 0n };
+/** More than are ever kept in memory. */
+const KEYS = 1_000_001;
+
+/** Gives each of many keys one row. */
+function afterManyKeys(order: RowOrder, valueOf: (row: number) => string): RowOrder {
+  for (let row = 0; row < KEYS; row += 1)
+    order.add(TABLE, { id: String(row), key: String(row), values: [valueOf(row)] });
+  return order;
+}
+
+test('any number of keys passes if the rows differ, and a row with NULL is not forgotten among them', () => {
+  const order = new RowOrder(new Map());
+  order.add(TABLE, { id: 'first', key: 'k', values: [null] });
+  expect(afterManyKeys(order, String).problem).toBeNull();
+  order.add(TABLE, { id: 'last', key: 'k', values: ['later'] });
+  expect(order.problem).toBe('Rows first and last of t have the same key, and one has NULL in at.');
+});
+
+test('tied rows of more keys than fit in memory do not pass unchecked', () => {
+  expect(afterManyKeys(new RowOrder(new Map()), () => 'tied').problem).toMatch(/too many to check/);
+});
