@@ -9,11 +9,16 @@ export function releaseCommand(key: string): Remedy {
 }
 
 /** @param keys none for all keys */
-export function rebuildCommand(keys: readonly string[], handler: string | null): Remedy {
+export function rebuildCommand(keys: readonly string[], handler: string | null, acceptOrder = false): Remedy {
   const ofKeys = keys.flatMap((key) =>
     key.startsWith('-') ? [`--key=${printableKey(key)}`] : ['--key', printableKey(key)],
   );
-  return strandline('rebuild', ...ofKeys, ...(handler === null ? [] : ['--handler', handler]));
+  return strandline(
+    'rebuild',
+    ...ofKeys,
+    ...(handler === null ? [] : ['--handler', handler]),
+    ...(acceptOrder ? ['--accept-order'] : []),
+  );
 }
 
 export function deadLettersCommand(action: 'retry' | 'skip' | 'discard', key: string): Remedy {

@@ -116,8 +116,7 @@ export class RowOrder {
   ): Promise<ReadonlyMap<string, string>> {
     const problems = new Map<string, string>();
     for (const found of await outbox.orderValues(rows.map(({ id }) => id))) {
-      const { columns, counter, isOneOfSeveral = false } = found;
-      const table = { table: found.table, columns, counter, isOneOfSeveral, upTo: this.#upTo(found) };
+      const table = this.#tableOf(found);
       for (const { id, key } of rows) {
         const values = found.rows.get(id);
         const problem = values === undefined ? null : this.add(table, { id, key, values });
@@ -136,6 +135,16 @@ export class RowOrder {
     return problems;
   }
 
+  /** Takes two rows of one key, of which either may sort first. */
+  async checkPair(outbox: CompleteOutbox, ids: readonly [string, string]): Promise<void> {
+    const [one, other] = (await outbox.orderValues(ids)).flatMap((found) =>
+      [...found.rows].map(([id, values]) => ({ id, values, table: this.#tableOf(found) })),
+    );
+    if (one === undefined || other === undefined) return;
+    this.#hasPair = true;
+    this.#ofPair ??= problemOf(one, other) && problemOf(other, one);
+  }
+
   /** Takes the next row. Returns why its order is unknown, or null. */
   add(table: Table, { id, key, values }: Row & { readonly values: OrderValues }): string | null {
     if (key === null || key.startsWith('unordered:')) return null;
@@ -145,9 +154,7 @@ export class RowOrder {
     else this.#ofAll ??= `The rows have more than ${String(KEYS.most)} keys, too many to check their order.`;
     if (previous === undefined) return null;
     this.#hasPair = true;
-    const reason = whyUnknown(previous, row);
-    const problem =
-      reason && `Rows ${previous.id} and ${id} of ${table.table} have the same key, and ${reason}.`;
+    const problem = problemOf(previous, row);
     this.#ofPair ??= problem;
     return problem;
   }
@@ -159,6 +166,11 @@ export class RowOrder {
       for (const [key, last] of this.#last)
         if (!last.values.includes(null) && whyUnknown(last, row) === null) this.#last.delete(key);
     this.#forgetsAt = Math.max(KEYS.usual, 2 * this.#last.size);
+  }
+
+  #tableOf(found: OrderedRows): Table {
+    const { table, columns, counter, isOneOfSeveral = false } = found;
+    return { table, columns, counter, isOneOfSeveral, upTo: this.#upTo(found) };
   }
 
   #upTo({ table }: TableOrder): bigint {
@@ -179,6 +191,13 @@ export class RowOrder {
     if (earlier?.table !== table.table || rank === undefined || rank >= earlier.rank) return null;
     return `Rows ${earlier.id} and ${id} of ${table.table} have the same key and committed in this order, but ${table.rankedBy ?? ''} sorts them the other way.`;
   }
+}
+
+function problemOf(first: PlacedRow, second: PlacedRow): string | null {
+  const reason = whyUnknown(first, second);
+  return (
+    reason && `Rows ${first.id} and ${second.id} of ${second.table.table} have the same key, and ${reason}.`
+  );
 }
 
 /** Why it is unknown whether the first row was inserted first, although it sorts first; null if it is known. */

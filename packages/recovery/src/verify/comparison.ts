@@ -263,8 +263,20 @@ export class Comparison {
     const [context, order] = [this.#afterRead, new RowOrder(boundaries)];
     const followHistory = log.gap !== null && gaps.every(({ isCovered }) => isCovered);
     await order.learn(context.outbox, this.recent);
-    for await (const rows of this.missing())
+    // A repair also takes from the table whether an unsettled row precedes the dead letters of its key. See `ParkedKeys`.
+    const pending = new Set(await context.history.pendingIds(context.pipeline));
+    let letters: ReadonlyMap<string | null, string> | undefined;
+    for await (const rows of this.missing()) {
       await order.check(context.outbox, rows, followHistory ? context : undefined);
+      for (const { id, key } of rows.filter((row) => pending.has(row.id))) {
+        letters ??= new Map(
+          (await waitingLetters(context)).toReversed().map(({ event }) => [event.key, event.id]),
+        );
+        const letter = letters.get(key);
+        if (letter !== undefined && order.problem === null)
+          await order.checkPair(context.outbox, [id, letter]);
+      }
+    }
     return order.problem;
   }
 

@@ -1,3 +1,4 @@
+import type { CompleteOutbox } from '@strandline/delivery';
 import { expect, test } from 'vitest';
 import { RowOrder } from '../../src/coverage/row-order.js';
 
@@ -22,4 +23,17 @@ test('any number of keys passes if the rows differ, and a row with NULL is not f
 
 test('tied rows of more keys than fit in memory do not pass unchecked', () => {
   expect(afterManyKeys(new RowOrder(new Map()), () => 'tied').problem).toMatch(/too many to check/);
+});
+
+test.each([
+  ['9', '3', null],
+  ['3', '9', null],
+  ['4', '3', expect.stringMatching(/older than the counter/)],
+])('a pair with the counter at %s and %s, whose boundary is 5', async (one, other, problem: unknown) => {
+  const rows = new Map([one, other].map((value) => [value, [value]]));
+  const found = { table: 't', columns: ['seq'], counter: 'seq', rows, rankedBy: null, ranks: new Map() };
+  const outbox: Pick<CompleteOutbox, 'orderValues'> = { orderValues: () => Promise.resolve([found]) };
+  const order = new RowOrder(new Map([['t', { counter: 'seq', upTo: 5n }]]));
+  await order.checkPair(outbox as CompleteOutbox, [one, other]);
+  expect(order.problem).toEqual(problem);
 });

@@ -37,8 +37,7 @@ export function withoutDiscarded(key: string): Remedy {
 
 /** @param handler a name in `handlers`; empty for the live handler */
 export function inAcceptedOrder(key: string, handler = ''): Remedy {
-  const [{ args = [] } = {}] = rebuildCommand([key], handler || null).commands ?? [];
-  return advise`For this key, that is ${strandline(...args, '--accept-order')}.`;
+  return advise`For this key, that is ${rebuildCommand([key], handler || null, true)}.`;
 }
 
 /** @param handler a name in `handlers`; empty for the live handler */
