@@ -252,12 +252,16 @@ test('the filter drops an undeliverable row only for its type', async () => {
 
 test('a retry does not take another row with the same id for a correction', async () => {
   await using s = await stage('postgres');
-  await using pipeline = s.define();
-  await pipeline.start();
+  await using first = s.define();
+  await first.start();
   await s.insert({ 1: { order: 'a' } });
-  await s.waiting(pipeline, ['a 1 PG_ROW']);
+  await s.waiting(first, ['a 1 PG_ROW']);
   await s.run('delete from outbox');
   await s.insert({ 1: { order: 'b', data: 1 } });
+  await expect(first.finished).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+  await using pipeline = s.define();
+  await pipeline.verify({ acceptReused: 'new' });
+  await pipeline.start();
   await s.handles(1);
   await pipeline.deadLetters?.retry();
   await waitUntil('the key is parked again', () => s.log.has('still undeliverable'));

@@ -148,13 +148,14 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
     await app.start();
     for (const [index, key] of keys.entries()) await shop.insert(key, [index + 1], UNUSUAL);
     await reuse('before');
+    await app.acceptReuse();
     await shop.retype();
     await reuse('after');
     await app.sql("update outbox set payload = null where k = 'emptied'");
     await shop.forgetLog(7);
     await reuse('unread');
 
-    expect(await shop.run(ACCEPT)).toMatchObject({ code: 5, text: having('Accepted 2 reformatted rows') });
+    expect(await shop.run(ACCEPT)).toMatchObject({ code: 5, text: having('Accepted 3 reformatted rows') });
     await reuse('later');
     expect(await shop.rebuild('kept')).toMatchObject({ code: 0, ids: '0,1' });
     for (const key of keys.slice(1))

@@ -163,6 +163,8 @@ describe.each(databaseKinds)('a start snapshot on %s', (kind) => {
     await session.run("UPDATE outbox SET payload = 'changed' WHERE id = 6");
     await outbox.insert([{ id: '4', key: 'slow', payload: 'reuses a settled id' }]);
     const [newest = ''] = await outbox.insert(rowsOf('slow'));
+    await expect((await stage.start()).finished).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+    await stage.define().verify({ acceptReused: 'new' });
     await stage.start();
     await stage.untilHandled(['2', '4', '6', '8', newest, ...(await outbox.insert(rowsOf('last')))]);
     const ofKey = (key: string): string[] => idsOf(stage.handled.filter((event) => event.key === key));

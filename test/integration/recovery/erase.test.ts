@@ -70,6 +70,18 @@ function sourceOf({ db: { kind, url } }: RecoveryPipeline, options: object): str
   } as never);
 }
 
+/** Delivers a row that takes an earlier event's id. */
+async function deliverReused(shop: RecoveryPipeline, id: number, key: string): Promise<void> {
+  await shop.insert({ [id]: key });
+  await using stopping = shop.define();
+  await stopping.start();
+  await expect(stopping.finished).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+  await using pipeline = shop.define();
+  await pipeline.verify({ acceptReused: 'new' });
+  await pipeline.start();
+  await shop.untilHandled(id);
+}
+
 describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) => {
   test('leaves rebuilds, verify and the automatic repair working, also after the history has expired', async () => {
     const shop = await emptyOutbox(kind);
@@ -146,11 +158,8 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await deliver(shop, { 1: 'a', 2: 'b' });
     await erase(shop, 'a');
     shop.live.length = 0;
-    await deliver(shop, { 1: 'a' });
+    await deliverReused(shop, 1, 'a');
     expect(await rebuilt(shop)).toEqual(['1', '2']);
-    // A receiver may have dropped it as a duplicate, as after any reuse of an id.
-    await using pipeline = shop.define();
-    expect((await pipeline.verify()).doubts).toMatchObject([{ code: 'reused-ids' }]);
   });
 
   test('records a key whose rows were deleted by hand', async () => {
@@ -179,7 +188,7 @@ describe.each(databaseKinds)('on %s, an erasure', { timeout: 120_000 }, (kind) =
     await deliver(shop, { 1: 'a', 2: 'a' });
     await shop.db.run('delete from outbox where id = 1');
     shop.live.length = 0;
-    await deliver(shop, { 1: 'b' });
+    await deliverReused(shop, 1, 'b');
     await shop.db.run("update outbox set k = 'nobody' where id = 2");
     await expect(erase(shop, 'a')).rejects.toThrow('the row with its id 2 has another key');
     await shop.db.run("update outbox set k = 'a' where id = 2");
@@ -377,6 +386,9 @@ describe.each(databaseKinds)(
       expect((await app.sql('select id from outbox order by id')).map(({ id }) => Number(id))).toEqual([
         2, 3, 4,
       ]);
+      await app.start();
+      await app.acceptReuse();
+      await app.stop();
       await app.deliver([5]);
       expect(await app.command('erase --key k1 --yes')).toMatchObject({ code: 0 });
     });

@@ -124,6 +124,7 @@ describe.each(sourceKinds)('on %s, with discard marks as 0.4.0 wrote them, a reb
     app.fail();
     await app.insert([3], 'twice');
     await replace(2, 'twice');
+    await app.acceptReuse();
     await app.untilHandled(2);
     await waitUntil(
       'marks have replaced the dead letters',

@@ -84,11 +84,14 @@ test('the history tells a skipped or discarded event from a later row with its i
   const handle = (): void => {
     if ((calls += 1) === 1) throw new PermanentError('poison');
   };
-  const live = await stage.start({ handle, onFailure: 'skip' });
+  const first = await stage.start({ handle, onFailure: 'skip' });
   const ids = await stage.insert('a');
   await stage.sql('truncate outbox restart identity');
-  await waitUntil('the first is skipped', async () => (await statesOf(live, 'a')) === 'skipped');
+  await waitUntil('the first is skipped', async () => (await statesOf(first, 'a')) === 'skipped');
   expect(await stage.insert('a')).toEqual(ids);
+  await expect(first.finished).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+  await stage.define().verify({ acceptReused: 'new' });
+  const live = await stage.start({ handle, onFailure: 'skip' });
   await waitUntil('the second has settled', async () => /,(?!pending)/.test(await statesOf(live, 'a')));
   expect(await statesOf(live, 'a')).toBe('skipped,delivered');
   await live.deadLetters?.discard('a');

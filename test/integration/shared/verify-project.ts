@@ -254,6 +254,13 @@ export class VerifyProject implements AsyncDisposable {
     this.#running = null;
   }
 
+  /** Waits for the running pipeline to stop at a reused id, calls the row new, and starts the pipeline again. */
+  async acceptReuse(): Promise<Pipeline> {
+    await expect(this.#running?.finished).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+    await this.command('verify --accept-reused');
+    return this.start();
+  }
+
   /** Starts the pipeline, has it handle new rows, and stops it. */
   async deliver(ids: readonly number[]): Promise<void> {
     await this.start();

@@ -91,18 +91,17 @@ export class VerifyOperations {
   async verify({ acceptReused, ...options }: VerifyOptions): Promise<VerifyReport> {
     const signal = this.#signalOf(options.signal);
     const doubts = new LogDoubts(this.#config);
-    if (acceptReused !== undefined)
-      await this.#with('read', signal, doubts, async ({ lists, pipeline }) => {
-        await this.#context.identity.check();
-        await answerReuses(lists, pipeline, acceptReused);
-      });
+    if (acceptReused !== undefined) await this.#context.identity.check();
+    // A pipeline can stop where no comparison is possible, as in its start snapshot.
+    const isAnswered = acceptReused !== undefined && (await answerReuses(this.#config, acceptReused));
     const accept = options.accept === true;
     if (accept) await findStartDoubts(this.#config, doubts, { signal, log: SILENT_LOG });
     const compared = await this.#compare(options, doubts).catch(async (error: unknown) => {
-      if (!accept || doubts.found.length === 0 || !(error instanceof StrandlineError) || error.transient)
+      const accepted = accept ? doubts.found : [];
+      if ((accepted.length === 0 && !isAnswered) || !(error instanceof StrandlineError) || error.transient)
         throw error;
-      await this.#accept(doubts, await doubts.load());
-      return uncomparedReport(problemOf(error), doubts.found);
+      if (accept) await this.#accept(doubts, await doubts.load());
+      return uncomparedReport(problemOf(error), accepted);
     });
     if (compared.uncompared !== undefined) return compared;
     const open = await remainingLogDoubts(doubts, compared, compared.missing > 0);

@@ -8,12 +8,12 @@ import {
   type RecordedEntry,
   type SourceStream,
 } from '@strandline/core';
-import { isLogPosition, repairOf, type HistoryConfig } from '@strandline/delivery';
+import { decodePosition, isLogPosition, type HistoryConfig } from '@strandline/delivery';
 import { changedChecksumOf, entryOf, pairOf, wasUndeliverable } from '../history/entries.js';
 import { isVoid } from '../history/generations.js';
 import type { HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
-import { isCut } from '../history/spans.js';
+import { isCut, reachesLog } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
 import { INSERTS, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
@@ -68,7 +68,9 @@ export async function earlierInserts(
       entry.filtered !== true && (entry.table ?? table) === table;
     const own = [
       ...(await Promise.all(entries.filter(counts).map((entry) => recordedInsert(records, entry, event)))),
-      ...(unwritten.get(id) ?? []).filter(counts).map((entry) => insertOf(entry, serverIn(stream))),
+      ...(unwritten.get(id) ?? [])
+        .filter((entry) => counts(entry) && !entries.some((one) => isReadAgain(entry, one, records.spans())))
+        .map((entry) => insertOf(entry, serverIn(stream))),
     ];
     const kept = stored.get(nameOf(event)) ?? [];
     const inserts = [
@@ -78,19 +80,26 @@ export async function earlierInserts(
       })),
       ...own.filter(({ transaction }) => !kept.some((one) => isSameRecord(one.transaction, transaction))),
     ];
-    const time = stamp?.committedAt ?? Date.now() - history.retention;
+    const time = stamp?.committedAt ?? expiredBefore(records);
     const isRemembered = (expiredChecksum ?? null) !== null || spans?.length === 0;
     if (isRemembered && !kept.some((one) => one.stamp?.committedAt === time))
       inserts.unshift({ ...insertBefore(time), stamp, checksum: expiredChecksum ?? null });
     const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
     if (inserts.length === 0 && !recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true)
       inserts.push({ ...insertBefore(Date.parse(forgotten.until)), isGone: true });
-    const vouched = isFromTable(event) && vouchedInsert(event, inserts, entries, accepted?.get(id));
+    const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
+    const vouched = isFromTable(event) && vouchedInsert(event, inserts, readBefore, accepted?.get(id));
     if (vouched)
       inserts.push({ ...insertOf(entryOf(event, false), null), reuse: vouched.reuse, by: vouched.by });
     found.set(nameOf(event), inserts);
   }
   return found;
+}
+
+/** A time by which the events of all expired entries had committed. */
+function expiredBefore(records: Records): number {
+  const since = records.spans().map((span) => Date.parse(span.since ?? '') || 0);
+  return Math.min(Date.now() - records.history.retention, Math.max(0, ...since));
 }
 
 async function recordedInsert(
@@ -121,23 +130,30 @@ async function contentOf(
 }
 
 /**
- * The insert that a row is, even if the two differ. An operator may have accepted the row as reformatted or changed. And each
- * session of a repair reads its rows anew, but leaves out one whose id was taken meanwhile.
+ * Whether the row is read again by the repair or the start snapshot that made the entry, so that a difference is an update. A repair
+ * leaves out a row whose id was taken meanwhile. After a snapshot, the log has the insert of such a row, and that is compared.
  */
+function isReadAgain(
+  row: Pick<OutboxEvent, 'key' | 'position'>,
+  entry: RecordedEntry,
+  spans: readonly HistorySpan[],
+): boolean {
+  const [was, is] = [decodePosition(entry.position), decodePosition(row.position)];
+  if (was.kind === 'repair' && is.kind === 'repair') return was.plan === is.plan && was.row === is.row;
+  const isUnfinished = spans.some((span) => span.id === entry.span && !reachesLog(span));
+  return was.kind === 'snapshot' && is.kind === 'snapshot' && isUnfinished && entry.key === row.key;
+}
+
+/** The insert that a row is even if the two differ: it is read again, or an operator has accepted it as reformatted or changed. */
 function vouchedInsert(
   row: OutboxEvent,
   inserts: readonly Insert[],
-  entries: readonly RecordedEntry[],
+  readBefore: RecordedEntry | undefined,
   accepted: number | null | undefined,
 ): Insert | undefined {
-  const place = repairOf(row.position);
-  const earlier = entries.find(({ position }) => {
-    const other = repairOf(position);
-    return other !== null && other.plan === place?.plan && other.row === place.row;
-  });
   return inserts.findLast(
     ({ transaction, checksum }) =>
-      (earlier !== undefined && isSameRecord(earlier.transaction, transaction)) ||
+      (readBefore !== undefined && isSameRecord(readBefore.transaction, transaction)) ||
       accepted === changedChecksumOf(row) ||
       (checksum !== null && accepted === pairOf(checksum, row)),
   );

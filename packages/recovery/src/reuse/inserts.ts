@@ -71,19 +71,12 @@ export function reuseOf(event: OutboxEvent, { checksum }: Insert, earlier: reado
 }
 
 /** Whether nothing shows that the event has another key or content than the insert. */
-export function isAlike(
-  { stamp, checksum, content }: Insert,
-  event: OutboxEvent,
-  rules: Circumstances,
-): boolean {
-  const hasKey = !isUndeliverable(event) || keyChecksumOf(event.key) !== 0;
-  const hasContent = !isUndeliverable(event) || checksum === UNDELIVERABLE_CHECKSUM;
-  const record = {
-    stamp: hasKey ? stamp : undefined,
-    checksum: hasContent ? checksum : null,
-    content: content ?? null,
-  };
-  return !differs(record, event, rules);
+export function isAlike(insert: Insert, event: OutboxEvent, rules: Circumstances): boolean {
+  // The log keeps an undeliverable insert as it was, although its row may have been corrected and recorded since.
+  if (isUndeliverable(event) && !isFromTable(event) && insert.checksum !== UNDELIVERABLE_CHECKSUM)
+    return keyChecksumOf(event.key) === 0 || !differs({ stamp: insert.stamp }, event, rules);
+  const { stamp, checksum, content = null } = insert;
+  return !differs({ stamp, checksum, content }, event, rules);
 }
 
 /**
@@ -98,10 +91,9 @@ export function sameInsert(
   wasRead = false,
 ): Insert | undefined {
   const { transaction } = event;
-  const exact = inserts.find(
-    (one) => isSameRecord(one.transaction, transaction) && (!isFromTable(one) || isAlike(one, event, rules)),
-  );
-  if (exact !== undefined) return exact;
+  const exact = inserts.filter((one) => isSameRecord(one.transaction, transaction));
+  const fitting = exact.find((one) => isAlike(one, event, rules));
+  if (fitting !== undefined) return fitting;
   const time = timeOf(event);
   const alike = inserts
     .filter((one) => one.isMoved !== true && isAlike(one, event, rules))
@@ -111,15 +103,20 @@ export function sameInsert(
     const possible = alike.filter(({ isGone }) => isGone !== true);
     return possible.findLast((one) => timeOf(one) <= time) ?? possible[0];
   }
-  return alike.find((one) => {
+  const ofTransaction = inserts.filter(
+    (one) => one.transaction.id === transaction.id && isSameTime(one.transaction, transaction),
+  );
+  // A change of `outboxes` renumbers a transaction's rows. Only the number tells equal ones apart.
+  const isTwin = wasRead && ofTransaction.every((one) => isAlike(one, event, rules));
+  const same = alike.find((one) => {
     if (isFromTable(one)) return time <= timeOf(one) + CLOCK_TOLERANCE;
-    const hasSameId = one.transaction.id === transaction.id;
-    // A change of `outboxes` renumbers a transaction's rows. Postgres gives the id of a lost transaction to a later one.
-    if (hasSameId && isSameTime(one.transaction, transaction)) return !wasRead;
-    // Another server may number a transaction differently, or log another time for it.
+    if (ofTransaction.includes(one)) return !isTwin;
+    // Another server may number a transaction differently, or log another time for it. On one server the time must fit too,
+    // because Postgres gives the id of a lost transaction to a later one.
     const isNear = one.isGone !== true && Math.abs(time - timeOf(one)) <= CLOCK_TOLERANCE;
-    return one.server !== rules.server && (hasSameId || isNear);
+    return one.server !== rules.server && (one.transaction.id === transaction.id || isNear);
   });
+  return same ?? exact[0];
 }
 
 function digest(length: number, ...parts: readonly unknown[]): string {

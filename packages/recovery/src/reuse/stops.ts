@@ -4,7 +4,6 @@ import {
   resetting,
   strandline,
   type HistoryEntry,
-  type IdListStore,
   type OutboxEvent,
   type RememberedId,
   type Remedy,
@@ -53,16 +52,23 @@ export async function openReuses(config: PipelineConfig): Promise<PipelineError[
   return reuses.flatMap(([, reuse]) => (reuse.answer === undefined ? idsReused(reuse, pipeline) : []));
 }
 
-/** Answers the stops that a pipeline has made so far, and no later one. A row with another key cannot be a moved one. */
-export async function answerReuses(lists: IdListStore, pipeline: string, is: ReuseAnswer): Promise<void> {
-  const ledger = await Ledger.read(lists, pipeline);
-  for (const [name, reuse] of ledger.each(REUSE))
-    if (reuse.answer === undefined && (is === 'new' || reuse.likeness !== 'none'))
-      await ledger.set(
-        REUSE,
-        { ...reuse, answer: { is, at: Math.max(Date.now(), reuse.committedAt) } },
-        name,
-      );
+/**
+ * Answers the stops that a pipeline has made so far, and no later one. A row with another key cannot be a moved one. Returns whether
+ * there were stops, and all have their answer now.
+ */
+export async function answerReuses(config: PipelineConfig, is: ReuseAnswer): Promise<boolean> {
+  if (!['new', 'moved'].includes(is))
+    throw new PipelineError(
+      'PIPELINE_CONFIG',
+      "The option acceptReused of verify must be 'new' or 'moved'.",
+      'Pass one of them, or leave the option out.',
+    );
+  const ledger = await Ledger.read(listsOf(config), config.name);
+  const open = ledger.each(REUSE).filter(([, { answer }]) => answer === undefined);
+  const answered = open.filter(([, { likeness }]) => is === 'new' || likeness !== 'none');
+  for (const [name, reuse] of answered)
+    await ledger.set(REUSE, { ...reuse, answer: { is, at: Math.max(Date.now(), reuse.committedAt) } }, name);
+  return open.length > 0 && answered.length === open.length;
 }
 
 /** Returns a test of whether a record precedes a reuse of its id, so that a row which fits it may be a new one all the same. */

@@ -53,8 +53,11 @@ export class IdempotencyKeys {
     this.#uses.set(key, uses);
     let use = uses.find((one) => one.row === row);
     if (use === undefined) {
+      // It was read before the others, and the history has lost it or was off.
+      const isOnlyParked = this.#world.letterOf(row) !== null && !this.#recorded.has(entryName(event));
       for (const other of uses) {
-        const isKnown = session !== null && (this.#isRecorded(other) || other.sessions.has(session));
+        const isKnown =
+          session !== null && !isOnlyParked && (this.#isRecorded(other) || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }
@@ -88,7 +91,8 @@ export class IdempotencyKeys {
   #mayLookNew(row: Row): boolean {
     const world = this.#world;
     return (
-      exempt('unacceptedReformat', world.wereTakenForNew) || exempt('undeletedRow', world.mayBeForgotten(row))
+      exempt('unacceptedReformat', world.wereTakenForNew || row.n < world.reformattedBelow) ||
+      exempt('undeletedRow', world.mayBeForgotten(row))
     );
   }
 
