@@ -878,6 +878,18 @@ const recovery: readonly Mutation[] = [
     becomes: 'false',
   },
   {
+    name: 'an id that comes again is not looked up',
+    file: 'recovery/history/seen-ids.js',
+    line: "return 'again';",
+    becomes: "return 'new';",
+  },
+  {
+    name: 'the highest id is forgotten at a restart',
+    file: 'recovery/history/seen-ids.js',
+    line: 'const isNew = id > ids.floor;',
+    becomes: 'const isNew = true;',
+  },
+  {
     name: 'a reused id counts as delivered',
     file: 'recovery/verify/row-check.js',
     line: 'else if (differs(record, row, this.#changes))',

@@ -14,6 +14,7 @@ describe(`whichever of the log and the stores goes back in time (${String(RUNS)}
       'corrected',
       'repaired',
       'stops',
+      'reused',
       'verdicts',
       'completeReplays',
       'pruned',
