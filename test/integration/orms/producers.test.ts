@@ -75,7 +75,7 @@ async function expectOrderedEvents(tool: Tool, kind: DatabaseKind, hasOwnIds: bo
   expect(ids.slice(0, changes.length)).toEqual(changes.map((row) => row['event_id']));
   expect(events[changes.length]?.type).toBe('unlocked');
   expectIntact(events, writers.sent);
-  const rows = await db.query('select id from strandline_outbox order by created_at');
+  const rows = await db.query('select id from strandline_outbox order by seq');
   expect(rows.map(({ id }) => id)).toEqual(ids);
   if (hasOwnIds) expectAscendingUuidv7(ids);
 
