@@ -112,13 +112,15 @@ function refutation(problem: string): PipelineError {
 
 /** Nothing records which rows an earlier move of the offset has skipped. */
 function skippedOrOmitted(id: string, { watermark }: OffsetSeed): PipelineError {
-  const continues = advise`If you have skipped all of them on purpose, run ${strandline('offsets', 'set', watermark)}.`;
   return new PipelineError(
     'PIPELINE_LOG_INCOMPLETE',
     `The server has changed, and rows such as ${id} are missing. Either a move of the offset has skipped them, or the new log omits them.`,
     joined([
       advise`${strandline('verify')} lists them.`,
-      givingUp(continues, 'the listed rows'),
+      givingUp(
+        advise`If you have skipped all of them on purpose, run ${strandline('offsets', 'set', watermark)}.`,
+        'the listed rows',
+      ),
       advise`Otherwise ${REPAIR_STEPS}`,
     ]),
   );
