@@ -28,7 +28,7 @@ export type Omission =
   | { readonly cause: 'unchecked log' }
   /** A repair just before the range may have rows that committed within it. */
   | { readonly cause: 'earlier repair' }
-  /** A repair in the range has recorded rows after newer events of their keys. */
+  /** A repair in the range may have recorded rows after newer events of their keys. */
   | { readonly cause: 'late repair' }
   /** Older events have expired or were never recorded, and the table was not searched for them. */
   | { readonly cause: 'left out' }

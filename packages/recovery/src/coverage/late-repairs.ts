@@ -7,7 +7,7 @@ import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 
 /*
- * A repair is _late_ if it has delivered rows after newer events of their keys, as an operator can confirm. If event 2 was passed over,
+ * A repair is _late_ if it may have delivered rows after newer events of their keys, as an operator can confirm. If event 2 was passed over,
  * the history then has 1, 3, 2. A replay must not pass that off as the key's order: it takes those events from the table, or says so.
  */
 

@@ -100,14 +100,17 @@ function replayAll(world: World, option: ReplayCommand['option']): Promise<Outco
 
 /** @param mayLackEvents excuses a refusal or an incomplete result, and no other failure */
 function judge(
-  { oracle }: World,
+  { oracle, wasWarnedOfOrder }: World,
   rule: string,
   outcome: Outcome<ReplaySummary>,
   mayLackEvents: () => boolean,
 ): void {
-  if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && mayLackEvents()))
+  const doubtsOrder = JSON.stringify(outcome).includes('A repair may have delivered rows after newer events');
+  const isExcused = (): boolean =>
+    mayLackEvents() || exempt('confirmedRepair', wasWarnedOfOrder && doubtsOrder);
+  if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && isExcused()))
     oracle.broken(rule, `${outcome.code}: ${outcome.message}`);
-  if (outcome.kind === 'done' && !outcome.value.complete && !mayLackEvents())
+  if (outcome.kind === 'done' && !outcome.value.complete && !isExcused())
     oracle.broken(rule, `it is not complete: ${outcome.value.omissions.join(' ')}`);
 }
 

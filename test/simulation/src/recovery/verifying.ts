@@ -95,6 +95,7 @@ async function repairOnce(
   const judgement = new Judgement(world);
   const review = (found: VerifyReport): void => {
     world.reviewedBelow = Infinity;
+    world.wasWarnedOfOrder ||= found.risks.some((risk) => risk.includes('after newer events'));
     for (const { problem } of found.doubts) world.faults.said(problem);
     world.wereTakenForNew ||=
       world.wereTextsRestored && found.risks.some((risk) => risk.includes('differ from their records'));

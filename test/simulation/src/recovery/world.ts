@@ -107,6 +107,8 @@ export class World implements Facts {
   /** The handler of replays has been corrected for poison rows that never reached the live one, so that nobody could skip them. */
   isReplayHandlerFixed = false;
   reviewedBelow = 0;
+  /** The operator has confirmed a repair that may deliver rows after newer events. */
+  wasWarnedOfOrder = false;
   isRepairing = false;
   /** Calls to the stores do not fail. */
   isQuiet = true;

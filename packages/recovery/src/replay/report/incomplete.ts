@@ -71,7 +71,7 @@ const OLDER_EVENTS = {
   'earlier repair':
     'A repair on a new server lies just before the range, and may have rows that committed within it. Start before that failover.',
   'late repair':
-    'A repair has delivered rows after newer events of their keys, and the history has them in that order. See docs/guides/verify.md#rows-that-were-passed-over.',
+    'A repair may have delivered rows after newer events of their keys, and the history has them in the order of delivery. See docs/guides/verify.md#rows-that-were-passed-over.',
   'unchecked log':
     "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others, or a repair may supply them after newer events of their keys.",
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
