@@ -195,6 +195,20 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     expect(seen()).toBe('123');
   });
 
+  test('the waiting events of an outbox that was dropped with its schema wait for the repair', async () => {
+    const { as, ends, write, setUp, runTo, seen } = await projecting('whole');
+    await write('1');
+    await runTo('1');
+    await write('2');
+    await server.recreate('whole', isPostgres ? 'schema' : 'database');
+    await setUp(1);
+    await as(undefined, insert.replace('paid', '3'));
+    expect(await ends(1, 'run', ...DOTENV)).toContain('setup --reset');
+    expect(seen()).toBe('1');
+    await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+    expect(seen()).toBe('123');
+  });
+
   test('a dropped outbox that setup creates again loses no waiting event', async () => {
     const { as, ends, write, setUp, runTo, seen } = await projecting('outbox');
     await write('1');

@@ -4,6 +4,7 @@ import {
   COPY,
   databaseOf,
   givingUp,
+  joined,
   MOVED_HERE,
   parseIdentity,
   question,
@@ -47,17 +48,14 @@ export function lostStoreError(
   const repair = repairOf(saved.watermark);
   const planned = repair === null ? '' : ', and the undelivered rows of an unfinished repair or first start';
   const position = repair?.log ?? saved.watermark;
-  const setOffset = strandline('offsets', 'set', position);
   const canVerify =
     (databaseOf(source)?.settings().tables.length ?? 0) > 0 &&
     deadLetters?.idLists !== undefined &&
     deadLetters.history !== undefined;
-  const giveUp = givingUp(
-    canVerify
-      ? advise`run ${setOffset} and then ${strandline('verify', '--accept')}.`
-      : advise`run ${setOffset}.`,
-    PARKED_EVENTS + planned,
-  );
+  const giveUp = joined([
+    givingUp(advise`run ${strandline('offsets', 'set', position)}.`, PARKED_EVENTS + planned),
+    ...(canVerify ? [advise`Confirm that with ${strandline('verify', '--accept')}.`] : []),
+  ]);
   return new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `The SQL store ${deadLetters?.name ?? ''} has no record of the progress in the offset of the pipeline ${name}: ` +
