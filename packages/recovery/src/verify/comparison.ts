@@ -31,7 +31,7 @@ import { CHANGED_IDS, gapDoubts, risksOf, unsureRows, type Findings } from './fi
 import { NoShortcut, readSetting } from './horizon.js';
 import { IdTypes } from './id-types.js';
 import { LateRows } from './late-rows.js';
-import { waitingLetters } from './parked-keys.js';
+import { recordOfLetter, waitingLetters } from './parked-keys.js';
 import { RecentRows } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
@@ -251,7 +251,8 @@ export class Comparison {
     else await this.#addRecent(this.#recentRows, timeline, gaps, log.offset.watermark);
     if (!isStrict) await this.#addDeadLetters();
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
-    const hasOtherSample = (await this.#check?.checkSample(earlier.flatMap(sampleOf))) === true;
+    await this.#check?.checkOthers((await waitingLetters(context)).map(recordOfLetter));
+    const hasOtherSample = (await this.#check?.checkOthers(earlier.flatMap(sampleOf))) === true;
     const baseline = this.#recentRows === null ? await this.#addBaseline() : earlier;
     const isBaselineUnsure =
       hasGap && (hasOtherSample || baseline.some(({ mayHaveUnread }) => mayHaveUnread));
@@ -372,6 +373,9 @@ export class Comparison {
         ...(this.isChanged(event.id) && { changed: true }),
       }));
   }
+
+  /** After `run`: false if the row with this id has fitted all of its records, or was accepted. It may have been updated since. */
+  readonly mayBeReused = (id: string): boolean => this.#check?.reused.has(id) ?? true;
 
   /** After `run`: whether the row with this id differs from every record of the id. */
   isChanged(id: string): boolean {

@@ -48,6 +48,16 @@ export async function waitingLetters({
   return waiting.sort((a, b) => a.place - b.place);
 }
 
+/** A dead letter as the record of its row. */
+export function recordOfLetter({ event, checksum }: WaitingLetter): WaitingLetter['event'] & {
+  readonly checksum: number;
+  readonly content: WaitingLetter['event'];
+} {
+  return { ...event, checksum, content: event };
+}
+
+type Context = VerifyContext & { readonly mayBeReused: (id: string) => boolean };
+
 /** The ids that the comparison has scanned, in the same order. */
 type Scan = () => AsyncIterable<readonly string[]>;
 
@@ -84,7 +94,7 @@ interface ParkedKey {
  *   stored again behind that row, or the key would end on the older event.
  */
 export class ParkedKeys {
-  readonly #context: VerifyContext;
+  readonly #context: Context;
   readonly #waiting: ReadonlyMap<string, WaitingLetter>;
   readonly #pending: ReadonlySet<string>;
   readonly #keys = new Map<string, ParkedKey>();
@@ -97,12 +107,15 @@ export class ParkedKeys {
   /**
    * @param start the log continues after this position
    * @param missing the rows of the plan
+   * @param mayBeReused false if a row is known to be that of its dead letter, whatever its content is now
    */
   static async read(
-    context: VerifyContext,
+    given: VerifyContext,
     start: Position,
     missing: AsyncIterable<readonly MissingRow[]>,
+    mayBeReused: Context['mayBeReused'],
   ): Promise<ParkedKeys> {
+    const context = { ...given, mayBeReused };
     const { source, history, pipeline, signal, log } = context;
     const state = await source.inspect({ pipeline, signal, log });
     const waiting = await waitingLetters(context);
@@ -134,7 +147,7 @@ export class ParkedKeys {
   }
 
   private constructor(
-    context: VerifyContext,
+    context: Context,
     waiting: ReadonlyMap<string, WaitingLetter>,
     pending: ReadonlySet<string>,
   ) {
@@ -233,7 +246,7 @@ async function isRecordedWithKey(
  * letter of the row that the table has now.
  */
 async function firstOfEachRow(
-  context: VerifyContext,
+  context: Context,
   waiting: readonly WaitingLetter[],
 ): Promise<ReadonlyMap<string, WaitingLetter>> {
   const found = new Map<string, WaitingLetter>();
@@ -248,18 +261,14 @@ async function firstOfEachRow(
 
 /** The dead letters whose rows the table still has. If the ids have started over, a new row can have the id of one. */
 async function inTable(
-  context: VerifyContext,
+  context: Context,
   letters: readonly WaitingLetter[],
 ): Promise<readonly WaitingLetter[]> {
-  const records = letters.map((letter) => ({
-    ...letter.event,
-    checksum: letter.checksum,
-    content: letter.event,
-    letter,
-  }));
+  const records = letters.map((letter) => ({ ...recordOfLetter(letter), letter }));
   const found: WaitingLetter[] = [];
   // A corrected row counts as an undeliverable letter's, because a retry would read that row too.
   for await (const [record, row] of recordedRows(context, records))
-    if (row?.key === record.key && !differs(record, row)) found.push(record.letter);
+    if (row?.key === record.key && !(context.mayBeReused(row.id) && differs(record, row)))
+      found.push(record.letter);
   return found;
 }

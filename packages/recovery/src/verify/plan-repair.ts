@@ -171,7 +171,12 @@ class Planner {
   async list(before: CheckedOffset, resume: OffsetChange): Promise<Listed> {
     const [context, expected] = [this.#context, this.#expected];
     const at = { plan: this.#plan.id, row: 0, log: resume.watermark };
-    const parked = await ParkedKeys.read(context, at.log, this.comparison.missing());
+    const parked = await ParkedKeys.read(
+      context,
+      at.log,
+      this.comparison.missing(),
+      this.comparison.mayBeReused,
+    );
     // Even an empty plan is stored and run, because its session records the new start of the log in the history.
     const rows = await this.#plan.write(plannedRows(context, this.comparison, expected, parked));
     // If a new row has taken the id of a missing one since the comparison, the plan has the new row's checksum, and

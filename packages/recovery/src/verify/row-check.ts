@@ -199,9 +199,9 @@ export class RowCheck {
     }
   }
 
-  /** Compares the sampled rows of the baseline, and returns whether any differs. */
-  async checkSample(records: readonly RememberedId[]): Promise<boolean> {
-    // They were never delivered, and so do not show that the outbox keeps delivered rows.
+  /** Compares records from outside the history, such as dead letters, and returns whether any row differs. */
+  async checkOthers(records: readonly RememberedId[]): Promise<boolean> {
+    // They may never have been delivered, and so do not show that the outbox keeps delivered rows.
     const { kept, oldest } = this.counts;
     for await (const [rows, from] of rowsWithIds(
       this.#context.outbox,

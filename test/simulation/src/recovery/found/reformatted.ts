@@ -2,6 +2,44 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
   {
+    name: 'a dead letter overtook the rows of a repair, because its own row was reformatted meanwhile',
+    scenario: scenario(
+      1799123488,
+      {
+        onGap: 'repair',
+        log: 'slot',
+        sharedStore: true,
+        expires: true,
+        slowest: 400,
+        overflows: true,
+        checks: false,
+        offersServer: true,
+        orderedBy: 'id',
+        forgetsKeys: true,
+        horizon: 'wrapped',
+      },
+      {
+        commits: [
+          commit(78, 'c'),
+          commit(187, 'b'),
+          commit(1451, 'a'),
+          commit(1980, 'bcc'),
+          { ...commit(1998, 'w'), isOld: true },
+          commit(2008, 'c'),
+          { ...commit(2105, 'w'), isOld: true },
+          { ...commit(2245, 'w'), isOld: true },
+          commit(2317, 'a'),
+          commit(2336, 'a'),
+          commit(2380, 'a'),
+          commit(2400, 'c'),
+          commit(2504, 'a'),
+        ],
+        faults: [{ at: 2559, kind: 'purge log', lag: 60, down: 50 }],
+        commands: [{ at: 2872, kind: 'reformat' }],
+      },
+    ),
+  },
+  {
     name: 'a row that fits one of its two records was taken for a sign of reused ids',
     scenario: scenario(
       1799123488,
