@@ -57,8 +57,11 @@ export function recordsOfId(id: string, recorded: RecordedId): readonly Remember
  * The checksum that `verify --accept-changed` stores for a row. It says that the row, as it is now, was delivered. A replay ignores
  * it, because the row no longer has the event's content.
  */
-export function changedChecksumOf(row: OutboxEvent): number {
-  return crc32(`changed ${String(keyChecksumOf(row.key))}`, checksumOf(row));
+export function changedChecksumOf(row: OutboxEvent | HistoryEntry): number {
+  return crc32(
+    `changed ${String(keyChecksumOf(row.key))}`,
+    'payloadText' in row ? checksumOf(row) : row.checksum,
+  );
 }
 
 /**

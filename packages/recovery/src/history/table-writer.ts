@@ -1,6 +1,6 @@
 import type { HistoryEntry, HistorySpan, OutboxEvent, Position, RecordedEntry } from '@strandline/core';
 import { differs, repairOf, UNKNOWN_KEY, type Compare } from '@strandline/delivery';
-import { expiredRecordOf, wasUndeliverable } from './entries.js';
+import { changedChecksumOf, expiredRecordOf, wasUndeliverable } from './entries.js';
 import type { EntryList } from './entry-queue.js';
 import { isVoid } from './generations.js';
 import type { OwnedHistory } from './owned-history.js';
@@ -88,12 +88,18 @@ export async function withoutRecorded(
     entries.map(({ id }) => id),
     { entries: isRepair },
   );
+  const accepted =
+    isRepair && recorded.size > 0
+      ? await history.store.accepted(history.pipeline, [...recorded.keys()])
+      : null;
   const entriesOfKey = readingOnce(history, recorded);
   const own = isRepair ? history.spans.find(({ id }) => id === span) : undefined;
   const lastRow = own !== undefined && reachesLog(own) ? Infinity : (repairOf(own?.through)?.row ?? 0);
   const fresh: HistoryEntry[] = [];
   for (const entry of entries) {
     const { spans = [], entries: stored = [], pending } = recorded.get(entry.id) ?? {};
+    // An operator has said that the row is the recorded event.
+    if (recorded.has(entry.id) && accepted?.get(entry.id) === changedChecksumOf(entry)) continue;
     // An entry without a key may belong to this row, which has been corrected since. That is certain only while the
     // entry is pending. A settled one could belong to an earlier row with the same id.
     const known = stored.map((one) =>

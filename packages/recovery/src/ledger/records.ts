@@ -80,6 +80,8 @@ const gap = z.object({
   endsAt: text.optional(),
   /** The end of a new server's log at the repair. That log may omit commits, so the plan's rows can have committed up to here. */
   reaches: text.optional(),
+  /** No row of the plan has reused a recorded id, so one that differs at delivery was updated. Since 0.8.0. */
+  hasNoReuse: z.literal(true).optional(),
   /** The plan may have rows that are older than recorded events of their keys. Since 0.8.0. */
   isLate: z.boolean().optional(),
   doubts: z.array(z.object({ code: oneOf<Doubt['code']>(), problem: text })),

@@ -15,7 +15,7 @@ import type { HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
 import { isCut, reachesLog } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
-import { INSERTS, type Insert } from '../ledger/records.js';
+import { GAP, INSERTS, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
 import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf } from './inserts.js';
 
@@ -88,7 +88,8 @@ export async function earlierInserts(
     if (inserts.length === 0 && !recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true)
       inserts.push({ ...insertBefore(Date.parse(forgotten.until)), isGone: true });
     const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
-    const vouched = isFromTable(event) && vouchedInsert(event, inserts, readBefore, accepted?.get(id));
+    const vouched =
+      isFromTable(event) && vouchedInsert(event, inserts, readBefore, accepted?.get(id), records.notes);
     if (vouched)
       inserts.push({ ...insertOf(entryOf(event, false), null), reuse: vouched.reuse, by: vouched.by });
     found.set(nameOf(event), inserts);
@@ -130,8 +131,14 @@ async function contentOf(
 }
 
 /**
+<<<<<<< HEAD
  * Whether the row is read again by the repair or the start snapshot that made the entry, so that a difference is an update. A repair
  * leaves out a row whose id was taken meanwhile. After a snapshot, the log has the insert of such a row, and that is compared.
+=======
+ * The insert that a row is, even if the two differ. An operator may have accepted the row as reformatted or changed, or it
+ * may have been updated since its repair has compared it. And each
+ * session of a repair reads its rows anew, but leaves out one whose id was taken meanwhile.
+>>>>>>> 3d8163556 (Keep the key and the entry of an updated row)
  */
 function isReadAgain(
   row: Pick<OutboxEvent, 'key' | 'position'>,
@@ -150,9 +157,14 @@ function vouchedInsert(
   inserts: readonly Insert[],
   readBefore: RecordedEntry | undefined,
   accepted: number | null | undefined,
+  notes: HistoryNotes,
 ): Insert | undefined {
+  const place = decodePosition(row.position);
+  // The row may have been updated since its repair has compared it.
+  const wasCompared = place.kind === 'repair' && notes.all.get(GAP, place.plan)?.hasNoReuse === true;
   return inserts.findLast(
-    ({ transaction, checksum }) =>
+    ({ transaction, checksum, isGone }) =>
+      (wasCompared && isGone !== true) ||
       (readBefore !== undefined && isSameRecord(readBefore.transaction, transaction)) ||
       accepted === changedChecksumOf(row) ||
       (checksum !== null && accepted === pairOf(checksum, row)),

@@ -377,6 +377,11 @@ export class Comparison {
   /** After `run`: false if the row with this id has fitted all of its records, or was accepted. It may have been updated since. */
   readonly mayBeReused = (id: string): boolean => this.#check?.reused.has(id) ?? true;
 
+  /** After `run`: whether the rows were compared with their records, and none has differed. */
+  get hasNoReuse(): boolean {
+    return this.#check?.reused.size === 0;
+  }
+
   /** After `run`: whether the row with this id differs from every record of the id. */
   isChanged(id: string): boolean {
     return this.#check?.changed.has(id) === true;

@@ -202,7 +202,10 @@ class Planner {
     const { recovery, outbox } = this.#context;
     // A log that the repair has restarted begins after all of its rows.
     const mayOmitRows = rows > 0 && !this.#hasNewLog && (await recovery.isUnproven(inLog(before)));
-    await noteGaps(this.#context, compared, at.plan, mayOmitRows ? { reaches: await outbox.logEnd() } : {});
+    await noteGaps(this.#context, compared, at.plan, {
+      ...(mayOmitRows && { reaches: await outbox.logEnd() }),
+      ...(this.comparison.hasNoReuse && compared.log.gap?.kind !== 'unusable' && { hasNoReuse: true }),
+    });
     if (lacksRows) await this.#plan.noteDeletedRows();
     await parked.place(at, () => this.comparison.scan());
     await this.#plan.finish(rows);
@@ -267,7 +270,7 @@ async function noteGaps(
   { lists, pipeline }: VerifyContext,
   { log, gaps, gapDoubts: doubts, isLate: hasLateRows }: Compared,
   plan: string | null,
-  ofPlan: Pick<GapNote, 'reaches'> = {},
+  ofPlan: Pick<GapNote, 'reaches' | 'hasNoReuse'> = {},
 ): Promise<void> {
   const notes = await HistoryNotes.read(lists, pipeline);
   // A repair that replaces an unfinished one has the rest of its rows.

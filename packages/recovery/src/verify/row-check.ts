@@ -372,7 +372,7 @@ export class RowCheck {
     // A repair could not deliver an undeliverable row either.
     if (!isReusableId(row.id) || isUndeliverable(row)) return;
     this.counts.firstKept ??= row.id;
-    this.counts.hasIdentical ||= isCertain;
+    if (isCertain) this.counts.hasIdentical = true;
   }
 }
 
