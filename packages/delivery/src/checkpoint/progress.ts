@@ -203,14 +203,13 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
 }
 
 /**
- * Whether the checkpoint is newer than an offset that names none. The owner that claims a move writes a checkpoint before it saves the
- * offset. If it crashes in between, both have one epoch, and the move still applies with its ranges. A checkpoint that follows another
- * shows that the owner did save the offset.
+ * Whether the checkpoint is newer than an offset that names none. The owner that claims a move first copies it into a checkpoint. If it
+ * crashes then, both have one epoch, and the move still applies with its ranges. Any later checkpoint may cover events.
  */
 function isSuperseded({ epoch, revision }: Offset, owner: StoredOwner | null): boolean {
   if (!owner?.checkpoint) return false;
   const later = checkpointEpoch(owner) - epoch;
-  return later > 0 || (later === 0 && revision === 0 && owner.checkpoint.follows !== null);
+  return later > 0 || (later === 0 && revision === 0 && owner.checkpoint.id !== checkpointId(epoch, 0));
 }
 
 export function resumingOn(server: string | null, progress: SavedProgress): ClaimedProgress {

@@ -73,7 +73,7 @@ test.each([
   [
     'it has brought back a move that its owner had just claimed',
     { ...offsetNaming(), revision: 0 },
-    ownerAt('2.5', '2.0'),
+    ownerAt('2.1', null),
     'offset store',
     '10',
     [],
@@ -82,7 +82,7 @@ test.each([
   [
     'the owner of a move crashed before it saved an offset',
     { ...offsetNaming(), revision: 0 },
-    ownerAt('2.1', null),
+    ownerAt('2.0', null),
     null,
     '20',
     completed,

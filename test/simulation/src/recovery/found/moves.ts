@@ -2,6 +2,21 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const moves: readonly Found[] = [
   {
+    name: 'a restore brought back a move that had just been claimed, and only one commit had followed',
+    scenario: scenario(
+      7301134,
+      { log: 'binlog', standby: true, offersServer: false },
+      {
+        commits: [commit(1090, 'bc'), commit(2817, 'aa'), commit(3313, 'ab')],
+        faults: [{ at: 5880, kind: 'restore offsets', down: 50, lag: 1526 }],
+        commands: [
+          { at: 3055, kind: 'erase', key: 'a', deletion: 100, killAfter: null },
+          { at: 3982, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a restore brought back the older of two moves',
     scenario: scenario(
       5001562,
