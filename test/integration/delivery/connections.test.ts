@@ -265,10 +265,14 @@ describe('Postgres with TLS', () => {
     };
     const connection = { connectionString: url('sslmode=no-verify').replace(':one', ''), password };
     await using running = await start(server.url, postgres({ connection, ...READING }));
-    failures = 4;
+    // The owner's background work connects too, and would use up a given number of failures.
+    failures = Infinity;
     await run(server.url, TERMINATE);
+    await waitUntil('the failure is logged', () =>
+      JSON.stringify(running.log.lines).includes('The password function failed (rate exceeded)'),
+    );
+    failures = 0;
     await running.deliver(server.url);
-    expect(JSON.stringify(running.log.lines)).toContain('The password function failed (rate exceeded)');
   });
 
   test('follows a rotated URL file', async () => {
