@@ -4,6 +4,7 @@ import { describe, expect, it, test } from 'vitest';
 import { readResult, writeResult, type CallResult } from '../../src/threads/wire/results.js';
 import { ByteReader, ByteWriter } from '../../src/threads/wire/bytes.js';
 import { CallReader, CallWriter } from '../../src/threads/wire/calls.js';
+import { readEvent, writeEvent } from '../../src/threads/wire/events.js';
 import { decodeThrown, encodeThrown } from '../../src/threads/wire/thrown.js';
 
 /** Any JavaScript string, including NULs and lone surrogates. */
@@ -157,6 +158,16 @@ describe('a call', () => {
     expect(read?.payloadText).toBe('{');
     expect(() => read?.payload).toThrow(SyntaxError);
   });
+});
+
+test('an event that has reused an id keeps what ends its idempotency key', async () => {
+  await fc.assert(
+    fc.property(anyEvent, (event) => {
+      const writer = new ByteWriter();
+      writeEvent(writer, Object.assign(event, { reuse: '9b0531f52455' }));
+      expect(readEvent(new ByteReader(writer.take())).reuse).toBe('9b0531f52455');
+    }),
+  );
 });
 
 describe('a call result', () => {

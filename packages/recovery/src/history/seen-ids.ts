@@ -41,12 +41,13 @@ export class SeenIds {
   readonly #tables = new Map<string, TableIds>();
   /** The highest ids of earlier sessions. */
   readonly #saved = new Map<string, IntegerId>();
-  readonly #isComplete: boolean;
+  /** Every span was written by a release that keeps the highest and the expired ids. */
+  readonly isComplete: boolean;
 
   /** @param identity the source's. Its `highestIds` are all that a release up to 0.7.0 has saved. */
   constructor(spans: readonly HistorySpan[], identity: SourceIdentity) {
     const own = spans.map((span) => HIGHEST.decode(span.identity[HIGHEST_FIELD] ?? ''));
-    this.#isComplete = own.every((one) => one?.isComplete === true);
+    this.isComplete = own.every((one) => one?.isComplete === true);
     const ofSource = [identity, ...spans.map((span) => span.identity)].flatMap(
       ({ highestIds = '' }) => orNull(json(pairs)).decode(highestIds) ?? [],
     );
@@ -90,7 +91,7 @@ export class SeenIds {
       const id = this.#tables.get(table)?.highest ?? this.#saved.get(table);
       return id === Infinity || id === -Infinity ? [] : [[table, String(id)] as const];
     });
-    const isComplete = this.#isComplete && all.length <= MAX_TABLES;
+    const isComplete = this.isComplete && all.length <= MAX_TABLES;
     const field = HIGHEST.encode({ isComplete, tables: all.slice(0, MAX_TABLES) });
     return { ...span, identity: { ...span.identity, [HIGHEST_FIELD]: field } };
   }
@@ -98,7 +99,7 @@ export class SeenIds {
   #of(table: string): TableIds {
     let ids = this.#tables.get(table);
     if (ids === undefined) {
-      ids = new TableIds(this.#saved.get(table) ?? (this.#isComplete ? -Infinity : Infinity));
+      ids = new TableIds(this.#saved.get(table) ?? (this.isComplete ? -Infinity : Infinity));
       this.#tables.set(table, ids);
     }
     return ids;
@@ -124,6 +125,11 @@ export class ExpiredIds {
         { runs: new IdRuns(bounds.flatMap((bound) => integerOf(bound) ?? [])), until },
       ]),
     );
+  }
+
+  /** Whether the list of a table is full, so that it lacks higher ids. */
+  async isFull(): Promise<boolean> {
+    return (await this.#list.items(1)).some(({ bounds }) => bounds.length >= 2 * MAX_EXPIRED_RUNS);
   }
 
   /** Call it before the segment is deleted. */

@@ -10,7 +10,7 @@ import {
   type PipelineConfig,
 } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
-import type { SeenIds } from '../history/seen-ids.js';
+import { ExpiredIds, type SeenIds } from '../history/seen-ids.js';
 import { INSERTS, REUSE, REUSED_UP_TO, type Insert, type Reuse } from '../ledger/records.js';
 import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
 import { earlierInserts, serverIn, storedInserts, type Records } from './earlier-inserts.js';
@@ -73,6 +73,8 @@ export class ReuseCheck implements IdCheck {
   /** The latest batch, of which some events may wait for the window. */
   #batch: readonly OutboxEvent[] = [];
   #suspects: Map<OutboxEvent, Suspect> | null = null;
+  /** Whether an id may have been used although nothing shows it. It is found out at the first look-up. */
+  #mayHaveForgotten: boolean | undefined;
 
   constructor(parts: ReuseCheckParts) {
     const { notes, stream, config } = parts;
@@ -108,6 +110,9 @@ export class ReuseCheck implements IdCheck {
       for (const event of await this.#resolve(checked)) verdicts.set(event, 'moved');
     }
     if (suspects.size === 0) return verdicts;
+    const { notes, seen, lists, pipeline } = this.#parts;
+    this.#mayHaveForgotten ??=
+      notes.hasDeletedRows && (!seen.isComplete || (await new ExpiredIds(lists, pipeline).isFull()));
     const earlier = await earlierInserts(this.#parts, [...suspects.keys()]);
     const ids = new Set([...suspects.keys()].map(({ id }) => id));
     const repeated = new Set([...suspects].flatMap(([{ id }, { wasRead }]) => (wasRead ? id : [])));
@@ -167,7 +172,12 @@ export class ReuseCheck implements IdCheck {
       ([name, reuse]) => coversAsNew(reuse, event, suspect.id) && !inserts.some(({ by }) => by === name),
     );
     // The history may have forgotten the earlier event. A replay does not record the one that it has read itself.
-    if (inserts.length === 0 && asNew !== undefined && asNew[1].upTo !== null && notes.hasDeletedRows)
+    if (
+      inserts.length === 0 &&
+      asNew !== undefined &&
+      asNew[1].upTo !== null &&
+      this.#mayHaveForgotten === true
+    )
       inserts.push({ ...insertBefore(asNew[1].committedAt - 2 * CLOCK_TOLERANCE), isGone: true });
     if (inserts.length === 0 && suspect.wasRead && isChecked !== undefined) inserts.push(insertBefore(0));
     const last = inserts.at(-1);

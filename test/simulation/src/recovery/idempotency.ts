@@ -70,7 +70,8 @@ export class IdempotencyKeys {
         oracle.broken('a redelivery has another idempotency key', `${nameOf(row)}: ${before.key}, ${key}`);
     use.entries.add(entryName(event));
     if (session === null) return;
-    if (event.transaction.id === row.transaction) use.sessions.add(session);
+    if (event.transaction.id === row.transaction && this.#world.letterOf(row) === null)
+      use.sessions.add(session);
     this.#keys.set(row, { key, use });
   }
 
