@@ -5,7 +5,7 @@
 export const EXEMPTIONS = {
   // Delivery
   resumeAtCheckpoint: {
-    page: 'docs/reference/rare-faults.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'The events that were handled since the last checkpoint are repeated if the pipeline restarts before it has saved the next one.',
     neededBy: [
@@ -125,7 +125,7 @@ export const EXEMPTIONS = {
     neededBy: ['delivery', 'a frozen process called handlers before it noticed the new owner'],
   },
   shortFreeze: {
-    page: 'docs/reference/rare-faults.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'A takeover during a freeze of a second or less is noticed only when the process next hears from a server.',
     neededBy: ['delivery', 'a standby takes over during a short freeze'],
@@ -137,7 +137,7 @@ export const EXEMPTIONS = {
     neededBy: ['delivery', 'a key is held while the offset store is away'],
   },
   raisedThreshold: {
-    page: 'docs/reference/rare-faults.md',
+    page: 'docs/reference/failure-handling.md',
     sentence:
       'Each reopening takes ten times as many newly failing keys as the one before, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open the breaker, so those keys use up their attempts.',
     neededBy: ['delivery', 'a second outage follows the first at once'],
@@ -169,13 +169,13 @@ export const EXEMPTIONS = {
 
   // Recovery
   beforeHistory: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/inherent-limits.md',
     sentence:
       'Rows that are older than the history, or that a process of 0.7.0 delivered without one, are not checked.',
     neededBy: ['recovery', 75],
   },
   deletedWithoutTrace: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/inherent-limits.md',
     sentence:
       'An event that the history never recorded, and whose row was deleted, is reported only if something shows that the outbox deletes its rows.',
     neededBy: ['recovery', 'the table is truncated during a gap'],
@@ -195,15 +195,13 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
   outdatedAnswer: {
-    page: 'docs/reference/promises.md',
-    sentence:
-      'A failover, restore, truncation or lost offset while a command runs can make its answer out of date, or make it wait for commits that were lost.',
+    page: 'docs/reference/inherent-limits.md',
+    sentence: 'A command answers for the moment at which it read the log and the stores.',
     neededBy: ['recovery', 'the offset of a repair was lost while verify ran'],
   },
   pendingThenLost: {
-    page: 'docs/reference/promises.md',
-    sentence:
-      'An event that is still in the log counts as safe. If the log is lost while the command runs, only the next start or `verify` may report that event.',
+    page: 'docs/reference/inherent-limits.md',
+    sentence: 'A command answers for the moment at which it read the log and the stores.',
     neededBy: ['recovery', 'the log is lost while verify runs'],
   },
   acceptedLoss: {
@@ -212,7 +210,7 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a failover kept the list of a repair and lost its doubts'],
   },
   keylessRow: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/inherent-limits.md',
     sentence:
       'A row that was parked because its key cannot be read has no place in the order of any key until it gets a key.',
     neededBy: ['recovery', 'a corrected row parked its new key from before an event that was held'],
@@ -224,18 +222,18 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'the offset goes back into a skipped part, and a repair delivers the rest of it'],
   },
   unplacedLoss: {
-    page: 'docs/reference/rare-faults.md',
+    page: 'docs/reference/inherent-limits.md',
     sentence:
       'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
     neededBy: ['recovery', 'a failover lost a row without a key that a repair had read'],
   },
   expiredLoss: {
-    page: 'docs/reference/rare-faults.md',
-    sentence: 'The row of the lost event counts as deleted, which prevents rebuilds.',
+    page: 'docs/reference/rebuilds.md',
+    sentence: 'The row of an expired event whose commit a failover has lost counts as deleted too.',
     neededBy: ['recovery', 'a repair parked a row, its entry expired, and a failover lost it'],
   },
   lostDeadLetter: {
-    page: 'docs/reference/rare-faults.md',
+    page: 'docs/reference/inherent-limits.md',
     sentence:
       'A repair cannot order the dead letter of a lost commit, because its row is gone, so rows that the repair repeats can arrive after it.',
     neededBy: ['projections', 'a repair repeated a row behind the dead letter of a lost commit'],
@@ -247,18 +245,18 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a restore of the store takes the effects of a settled range'],
   },
   lostHold: {
-    page: 'docs/reference/promises.md',
+    page: 'docs/reference/inherent-limits.md',
     sentence: 'A pause or hold that no running owner had applied yet is lost without a warning.',
     neededBy: ['recovery', 'a failover loses a hold that no owner has seen'],
   },
   failedDeletion: {
     page: 'docs/guides/cleaning-up.md',
-    sentence: 'After a failed deletion, a replay waits for up to a minute.',
+    sentence: 'After a deletion that has failed, or that a restore has undone, a replay waits for up to a minute.',
     neededBy: ['recovery', 'a call to the store fails during a deletion by pruning'],
   },
   undoneDeletion: {
-    page: 'docs/reference/rare-faults.md',
-    sentence: 'The replay waits for up to a minute before it begins.',
+    page: 'docs/guides/cleaning-up.md',
+    sentence: 'After a deletion that has failed, or that a restore has undone, a replay waits for up to a minute.',
     neededBy: [
       'recovery',
       'a failover brings back the announcement of a deletion, and a replay waits until it has lapsed',
