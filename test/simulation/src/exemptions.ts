@@ -251,12 +251,14 @@ export const EXEMPTIONS = {
   },
   failedDeletion: {
     page: 'docs/guides/cleaning-up.md',
-    sentence: 'After a deletion that has failed, or that a restore has undone, a replay waits for up to a minute.',
+    sentence:
+      'After a deletion that has failed, or that a restore has undone, a replay waits for up to a minute.',
     neededBy: ['recovery', 'a call to the store fails during a deletion by pruning'],
   },
   undoneDeletion: {
     page: 'docs/guides/cleaning-up.md',
-    sentence: 'After a deletion that has failed, or that a restore has undone, a replay waits for up to a minute.',
+    sentence:
+      'After a deletion that has failed, or that a restore has undone, a replay waits for up to a minute.',
     neededBy: [
       'recovery',
       'a failover brings back the announcement of a deletion, and a replay waits until it has lapsed',

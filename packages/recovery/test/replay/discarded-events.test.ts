@@ -50,7 +50,11 @@ function historyWith(marks: readonly DiscardedEvent[], expiredChecksum: number |
 }
 
 function discardedIn(store: HistoryStore): DiscardedEvents {
-  return new DiscardedEvents({ name: 'shop', source: { given: {} }, history: { store } } as unknown as unknown as PipelineConfig);
+  return new DiscardedEvents({
+    name: 'shop',
+    source: { given: {} },
+    history: { store },
+  } as unknown as unknown as PipelineConfig);
 }
 
 describe.each(['a mark', 'a dead letter'])('when only %s is left of a discarded event, a rebuild', (left) => {
