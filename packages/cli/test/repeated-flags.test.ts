@@ -44,7 +44,7 @@ async function parse(...args: string[]): Promise<{ stderr: string; options: obje
 
 function twoValues({ argChoices, flags }: Option): string[] {
   if (flags.includes('<level>')) return ['info', 'warn'];
-  return argChoices?.slice(0, 2) ?? (/--limit|<number>/.test(flags) ? ['1', '2'] : ['1h', '2h']);
+  return argChoices?.slice(0, 2) ?? (/--limit|<number>|<rows>/.test(flags) ? ['1', '2'] : ['1h', '2h']);
 }
 
 test('every flag of every command uses all its values or is refused, in every spelling', async () => {

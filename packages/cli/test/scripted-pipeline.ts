@@ -59,7 +59,7 @@ export class ScriptedPipeline implements Pipeline {
   }
 
   status(): PipelineStatus {
-    return { state: this.state } as PipelineStatus;
+    return { state: this.state, notOpened: null } as PipelineStatus;
   }
 
   diagnose(): readonly Finding[] {
