@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events';
-import { CALL_RECORD, type HandlerContext, type OutboxEvent } from '@strandline/core';
+import { CALL_RECORD, type HandlerContext, type OutboxEvent, type Witness } from '@strandline/core';
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
 import { adapterInbox } from '../shared/inbox-adapters.js';
 import { context, InboxDatabase, increment, outboxEvent } from '../shared/inbox-database.js';
@@ -13,6 +13,15 @@ const LATER = '2200-01-01T00:00:00.000000Z';
 /** The context of a pipeline that reads a table on this server. */
 function on(outboxServer: string | null): HandlerContext {
   return Object.assign(context(), { [CALL_RECORD]: { outboxServer } });
+}
+
+/** The same in a pipeline that keeps witnesses. */
+function inPipeline(outboxServer: string, kept: Witness[] = []): HandlerContext {
+  const witnesses = {
+    due: () => ({ key: null, witnesses: [...kept] }),
+    add: (one: Witness) => kept.push(one),
+  };
+  return Object.assign(context(), { [CALL_RECORD]: { outboxServer, eventsOf: 'shop', witnesses } });
 }
 
 function logged(transaction: string, payloadText: string, commitTime = LONG_AGO): OutboxEvent {
@@ -62,6 +71,11 @@ const CASES: Readonly<Record<string, readonly Delivery[]>> = {
   'servers that cannot be told apart': [
     [logged('7', 'old'), '', 'applied'],
     [logged('107', 'old'), '', 'skipped'],
+  ],
+  'an equal row whose id was reused, whatever the clocks say': [
+    FIRST,
+    [{ ...logged('107', 'old'), reuse: 'r' }, 'b', 'applied'],
+    [{ ...repaired('old'), reuse: 'r' }, 'b', 'skipped'],
   ],
   'a changed mapping': [FIRST, [logged('7', 'mapped otherwise'), 'a', 'skipped']],
   'a restore that reuses the transaction id': [FIRST, [logged('7', 'new', LATER), 'a', 'applied']],
@@ -159,10 +173,6 @@ test.each(databaseKinds)(
   "%s: an inbox whose clock is behind skips an event that comes again from another server's log",
   async (kind) => {
     await using db = await InboxDatabase.create(kind);
-    const inPipeline = (outboxServer: string): HandlerContext => {
-      const witnesses = { due: () => ({ key: null, witnesses: [] }), add: () => undefined };
-      return Object.assign(context(), { [CALL_RECORD]: { outboxServer, eventsOf: 'shop', witnesses } });
-    };
     const commitTime = new Date(Date.now() + 3_600_000).toISOString();
     const effect = increment(db.isPostgres);
     for (const [id, handle] of [db.handler(effect), adapterInbox(db, effect)].entries()) {
@@ -171,6 +181,40 @@ test.each(databaseKinds)(
       await deliver('7', 'a');
       await deliver('107', 'b');
     }
+    expect(await db.counter('k')).toBe(2);
+  },
+);
+
+test.each(databaseKinds)(
+  "%s: an inbox whose clock is ahead applies an equal row with an old id from another server's log",
+  async (kind) => {
+    await using db = await InboxDatabase.create(kind);
+    const now = Date.now.bind(Date);
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() - 3_600_000);
+    onTestFinished(() => clock.mockRestore());
+    const handle = db.handler(increment(db.isPostgres));
+    await handle(logged('7', 'same', new Date(Date.now()).toISOString()), inPipeline('a'));
+    await handle(logged('107', 'same', new Date(Date.now() + 60_000).toISOString()), inPipeline('b'));
+    expect(await db.counter('k')).toBe(2);
+  },
+);
+
+test.each(databaseKinds)(
+  '%s: the record of a row that is read again may expire, although it has become a witness',
+  async (kind) => {
+    await using db = await InboxDatabase.create(kind);
+    const handle = db.handler(increment(db.isPostgres));
+    const row = withUuid(repaired('old'));
+    await handle(row, inPipeline('a'));
+    await db.run("UPDATE strandline_inbox SET recorded_at = '2020-01-01' WHERE inbox = 'shop'");
+    const kept: Witness[] = [];
+    await handle(row, inPipeline('a', kept));
+    expect(kept).toHaveLength(1);
+    // The record makes way for a mark, as in an expiry.
+    await db.run(
+      "UPDATE strandline_inbox SET inbox = 'shop:expired', recorded_at = '2020-01-03' WHERE inbox = 'shop'",
+    );
+    await handle(logged('8', 'new'), inPipeline('a', kept));
     expect(await db.counter('k')).toBe(2);
   },
 );

@@ -11,11 +11,9 @@ export interface InboxRecords {
   readonly inbox: string;
   /** Lower-case hex, distinct and sorted. Transactions that lock records in the same order cannot deadlock on them. */
   readonly digests: readonly string[];
-  /** Whether some are origin records, so that an existing digest does not settle whether its event is new. */
-  readonly hasOrigins?: boolean;
   /** The digests of records that must exist already, sorted. */
   readonly witnesses?: readonly string[];
-  /** Milliseconds to add to the database's time, so that no record is older than the commit of its event. */
+  /** Milliseconds to add to the database's time, so that a record can be compared with the commits of events. */
   readonly lead?: number;
 }
 
@@ -25,7 +23,7 @@ export interface Found {
   readonly existing: readonly string[];
   /** The same for the further records, which a rebuild inserts. */
   readonly existingAlso: readonly string[];
-  /** With `hasOrigins`: all records of the same ids as those. */
+  /** All records of the same ids as those. */
   readonly related: readonly StoredRecord[];
   /** The witnesses that did not exist. If there is one, the rest means nothing, and the transaction must be rolled back. */
   readonly lacking: readonly string[];

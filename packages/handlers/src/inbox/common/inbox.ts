@@ -439,5 +439,5 @@ function recordsOf(
     if (origin !== null) all.push(origin);
   }
   const digests = sortedDistinct(all);
-  return { inbox, digests, hasOrigins: all.length > events.length, hasRepeats: digests.length < all.length };
+  return { inbox, digests, hasRepeats: digests.length < all.length };
 }

@@ -52,7 +52,10 @@ export interface Requirement {
   readonly due: DueWitnesses;
   readonly digests: readonly string[];
   readonly at: number;
-  /** As in `InboxRecords`. An origin record that is older than its event would make a redelivery pass for a new event. */
+  /**
+   * As in `InboxRecords`. An origin record that is older than its event would make a redelivery pass for a new event, and one from the
+   * future would do the reverse. So it gets the earlier of the database's and this process's time, but none before its event.
+   */
   readonly lead: number;
 }
 
@@ -106,8 +109,9 @@ export class WitnessCheck {
       (time, { transaction }) => Math.max(time, Date.parse(transaction.commitTime)),
       0,
     );
-    const behind = newest - at - (identity.clock ?? Infinity);
-    const lead = behind > CLOCK_TOLERANCE / 2 ? behind : 0;
+    const { clock = NaN } = identity;
+    const shift = Math.max(newest - at, Math.min(0, clock)) - clock;
+    const lead = Math.abs(shift) > CLOCK_TOLERANCE / 2 ? shift : 0;
     return { name, identity, lead, due: { key: all.key, witnesses }, digests: [...digests].sort(), at };
   }
 

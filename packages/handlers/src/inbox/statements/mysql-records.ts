@@ -66,8 +66,7 @@ export async function insertRecords(
       missing = await withoutExisting(session, missing);
       const existing = without(records.digests, missing.at(-1)?.digests ?? []);
       await refuseMarked(session, { inbox: records.inbox, digests: existing });
-      const related =
-        records.hasOrigins === true ? await selectRelated(session, records.inbox, existing) : [];
+      const related = await selectRelated(session, records.inbox, existing);
       const existingAlso = without(also?.digests ?? [], missing[0]?.digests ?? []);
       found = { existing, existingAlso, related, lacking: [] };
       // The effect must not inherit the snapshot of these reads, nor their locks under SERIALIZABLE.

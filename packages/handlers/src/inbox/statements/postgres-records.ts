@@ -121,10 +121,10 @@ export async function deleteRecords(
 export async function selectRelated(
   sql: Sql,
   table: string,
-  { inbox, digests, hasOrigins }: InboxRecords,
+  { inbox, digests }: InboxRecords,
   existing: readonly string[],
 ): Promise<StoredRecord[]> {
-  if (hasOrigins !== true || existing.length === 0) return [];
+  if (existing.length === 0) return [];
   const ranges = rangesOf(existing);
   const [lows, highs] = [ranges.map(([low]) => low).join(), ranges.map(([, high]) => high).join()];
   // OFFSET keeps the subquery apart, so that each range is read by the primary key whatever the statistics say.

@@ -77,8 +77,7 @@ export const POSTGRES_TABLE: TableDialect = {
       FROM unnest('{${digests.join()}}'::text[]) AS digest ON CONFLICT (inbox, event) DO NOTHING`);
   },
 
-  related: (sql, table, inbox, digests) =>
-    selectRelated(sql, table, { inbox, digests, hasOrigins: true }, digests),
+  related: (sql, table, inbox, digests) => selectRelated(sql, table, { inbox, digests }, digests),
 
   cutoff: ({ settledBefore, keep }) =>
     `least(${postgresLiteral(settledBefore)}::timestamptz, statement_timestamp()) - ${String(keep)} * interval '1 millisecond'`,
