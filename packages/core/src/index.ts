@@ -286,7 +286,7 @@ export {
   type InboxOwner,
   type InboxRequest,
 } from './handler/inbox-access.js';
-export type { DueWitnesses, Witness, Witnesses } from './handler/witnesses.js';
+export type { DueWitnesses, Loss, Witness, Witnesses } from './handler/witnesses.js';
 export { INBOX_NEEDS, inboxNeedsOf, type InboxNeeds } from './handler/inbox-needs.js';
 export {
   databaseOf,

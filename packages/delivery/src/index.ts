@@ -97,6 +97,7 @@ export { idempotencyKey } from './engine/idempotency-key.js';
 export { findInboxRefusal } from './engine/inbox-refusal.js';
 export { reportsLostEffects } from './engine/lost-effects.js';
 export type { Erased, IdCheck, IdVerdict } from './engine/session-context.js';
+export { SessionWitnesses } from './engine/witnesses.js';
 export type { Rebuilt, Recorder, Recording } from './engine/recorder.js';
 export { SessionContext, sharedLimits, type SharedLimits } from './engine/session-context.js';
 export { LivePipeline } from './live-pipeline.js';

@@ -12,6 +12,7 @@ import { asFormerRun, unlessVoid } from './replay/former-runs.js';
 import { apartFrom, type ReplayHost } from './replay/holds/hold-store.js';
 import { noteOf, type HoldNote } from './replay/request/hold-note.js';
 import { LiveHold } from './replay/holds/live-hold.js';
+import { ReplayWitnesses } from './replay/inbox/replay-witnesses.js';
 import { refuseForeignInbox } from './replay/inbox/foreign-inbox.js';
 import { InboxReplay } from './replay/inbox/inbox-replay.js';
 import { LogDoubts } from './coverage/log-doubts.js';
@@ -226,6 +227,12 @@ export class Replays {
       terms,
       handledKeys: HandledKeys.of(this.#config, request),
       inbox,
+      witnesses: await ReplayWitnesses.begin({
+        config: this.#config,
+        request,
+        signal: this.#closing.signal,
+        log,
+      }),
       signal: this.#closing.signal,
       holdOf: this.#holdsFor(request, isRecovery, log),
       isDeployment: (): boolean => this.#isStarted && this.#isClosing(),

@@ -5,7 +5,7 @@ import type pg from 'pg';
 import { PermanentError, route, type Handler, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { adapterInbox } from '../shared/inbox-adapters.js';
-import { InboxDatabase } from '../shared/inbox-database.js';
+import { InboxDatabase, type TestEffect } from '../shared/inbox-database.js';
 import { append, HANDLERS, Shop } from '../shared/inbox-shop.js';
 import { Cluster } from '../shared/postgres-cluster.js';
 import { run } from '../shared/postgres-deployment.js';
@@ -142,6 +142,87 @@ describe.each(databaseKinds)('on %s, a pipeline whose inbox has been restored', 
   });
 });
 
+describe.each(databaseKinds)('on %s, after a replay', (kind) => {
+  /** A rebuild clears the trail of its keys. */
+  const rebuildable = (shop: Shop): object => ({
+    ...plain(shop),
+    onReplayStart: ({ key }: { key?: string }) =>
+      shop.db.run('DELETE FROM trail WHERE k LIKE ?', [key ?? '%']),
+  });
+  const NARROW: Record<string, (pipeline: Pipeline) => ReturnType<Pipeline['replay']>> = {
+    'one key': (pipeline) => pipeline.replay({ from: { bookmark: 'backup' }, key: 'a' }),
+    'listed keys': (pipeline) => pipeline.replay({ from: { bookmark: 'backup' }, keys: ['a'] }),
+    'a late start': (pipeline) => pipeline.replay({ from: { bookmark: 'late' } }),
+    'a rebuild of one key': (pipeline) => pipeline.rebuild({ key: 'a' }),
+  };
+
+  test.each(Object.keys(NARROW))('with %s, the stop remains while other effects are lost', async (name) => {
+    await using shop = await Shop.create(kind);
+    const options = rebuildable(shop);
+    await shop.start(options);
+    await shop.commit('c');
+    const restore = await shop.backUp();
+    await shop.commit('b');
+    await shop.pipeline.bookmark('late');
+    // The first effect of a session replaces all witnesses.
+    await shop.start(options);
+    await shop.commit('a');
+    await restore();
+    expect(await (await NARROW[name]?.(shop.pipeline))?.finished).toMatchObject({ events: 1 });
+    await shop.insert('b');
+    const error = await stopOf(shop.pipeline);
+    expect(await shop.trail()).toBe('1 3r');
+
+    await replayAsTold(shop, error);
+    await shop.start(options);
+    await waitUntil('all is applied', async () => (await shop.trail()) === '1 2r 3r 4');
+  });
+
+  test("that has applied all lost effects, the pipeline goes on, although the range was the operator's", async () => {
+    await using shop = await Shop.create(kind);
+    await shop.start(plain(shop));
+    await shop.commit('a');
+    const restore = await shop.backUp();
+    await shop.commit('a', 'b');
+    await restore();
+    await shop.replay({ from: { bookmark: 'backup' } });
+    await shop.commit('a');
+    expect([await shop.trail(), shop.pipeline.totals().ownershipsLost]).toEqual(['1 2r 3r 4', 0]);
+  });
+
+  test('that was a rebuild, the loss of its last effects is noticed, and needs another', async () => {
+    await using shop = await Shop.create(kind);
+    const options = rebuildable(shop);
+    await shop.start(options);
+    await shop.commit('a', 'b');
+    await (
+      await shop.pipeline.rebuild({ key: 'b' })
+    ).finished;
+    await shop.commit('a');
+    expect(shop.pipeline.totals().ownershipsLost).toBe(0);
+    // As if it were made just after the hook.
+    await shop.db.run('DELETE FROM trail');
+    const restore = await shop.backUp();
+    await (
+      await shop.pipeline.rebuild({})
+    ).finished;
+    await restore();
+    await shop.insert('a');
+    expect((await stopOf(shop.pipeline)).commands?.map(({ args }) => args[0])).toEqual(['rebuild']);
+
+    await (
+      await shop.define().replay({ from: { bookmark: 'backup' } })
+    ).finished;
+    await stopOf(await shop.start(options));
+    await (
+      await shop.define().rebuild({})
+    ).finished;
+    await shop.start(options);
+    await shop.commit('a');
+    expect((await shop.trail()).replaceAll('r', '')).toBe('1 2 3 4 5');
+  });
+});
+
 describe('on postgres, a restore of the inbox', () => {
   test('stops the standby that takes over', async () => {
     await using shop = await Shop.create('postgres');
@@ -199,6 +280,42 @@ describe('on postgres, a restore of the inbox', () => {
     await restore();
     await shop.insert('a');
     expect((await stopOf(await shop.start({ handle }))).remedy).toContain('strandline rebuild');
+  });
+
+  test('is noticed if it takes only the effects of a replay', async () => {
+    await using shop = await Shop.create('postgres');
+    await shop.start({ handle: () => undefined });
+    await shop.commit('a');
+    await shop.start(plain(shop));
+    await shop.commit('b');
+    const restore = await shop.backUp();
+    await shop.replay({ from: 'earliest' });
+    await restore();
+    await shop.insert('a');
+    await replayAsTold(shop, await stopOf(shop.pipeline));
+    await shop.start(plain(shop));
+    await waitUntil('all is applied', async () => (await shop.trail()) === '1r 2 3');
+  });
+
+  test("is not suspected after an erasure, a rollback, or the expiry of a rebuild's records", async () => {
+    await using shop = await Shop.create('postgres');
+    const effect: TestEffect = async (tx, event, ctx) => {
+      await append(tx, event, ctx);
+      if (event.type === 'bad') throw new PermanentError('bad');
+    };
+    const options = { handle: shop.db.handler(effect, { keep: KEEP }), onReplayStart: () => undefined };
+    await shop.start(options);
+    await shop.commit('a', 'erased');
+    await shop.pipeline.erase({ key: 'erased' });
+    await (
+      await shop.pipeline.rebuild({ key: 'a' })
+    ).finished;
+    await shop.commit('b:bad');
+    await shop.expire();
+    expect(shop.pipeline.totals().ownershipsLost).toBe(0);
+    await shop.start(options);
+    await shop.commit('a');
+    expect(shop.pipeline.totals().ownershipsLost).toBe(0);
   });
 
   test('is not suspected because another route has a database of its own', async () => {

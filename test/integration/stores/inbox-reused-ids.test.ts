@@ -191,7 +191,9 @@ test.each(databaseKinds)(
     await using db = await InboxDatabase.create(kind);
     const now = Date.now.bind(Date);
     const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() - 3_600_000);
-    onTestFinished(() => clock.mockRestore());
+    onTestFinished(() => {
+      clock.mockRestore();
+    });
     const handle = db.handler(increment(db.isPostgres));
     await handle(logged('7', 'same', new Date(Date.now()).toISOString()), inPipeline('a'));
     await handle(logged('107', 'same', new Date(Date.now() + 60_000).toISOString()), inPipeline('b'));

@@ -1,6 +1,7 @@
 import type { OutboxEvent } from '../events/event.js';
 import type { HandlerEnvironment } from './handler-environment.js';
 import { getOwnMark, setOwnMark } from './own-mark.js';
+import type { Loss, Witness } from './witnesses.js';
 
 /*
  * The contract between a replay and the inboxes of its handler. It is not public.
@@ -54,6 +55,10 @@ export interface InboxAccess {
   ): Promise<readonly InboxAnswer[]>;
   /** Keeps the records for this replay until a time, in Unix milliseconds. Null lets them expire again. */
   suspendExpiry(request: InboxRequest & { readonly until: number | null }): Promise<void>;
+  /** Checks the live pipeline's witnesses. A table without an id gets one, as in live delivery. */
+  losses?(
+    request: InboxRequest & { readonly witnesses: readonly Witness[] },
+  ): Promise<readonly Loss[] | null>;
   /** The text of the `INBOX_ENVIRONMENT` that the first event would meet, or null. Changes nothing. */
   refusal?(owner: InboxOwner): Promise<{ readonly problem: string; readonly remedy: string } | null>;
 }

@@ -23,9 +23,10 @@ export interface Witness {
    * - `applied`: its transaction has inserted it.
    * - `found`: its transaction has skipped the event, so it shows nothing about other records.
    * - `late`: its event was so old that a replay may not reach it. Only the next such witness replaces it.
+   * - `rebuilt`: it is a rebuild's own record, which no replay would bring back.
    */
-  readonly kind: 'applied' | 'found' | 'late';
-  /** It is from an earlier session. */
+  readonly kind: 'applied' | 'found' | 'late' | 'rebuilt';
+  /** It is from an earlier session, or from a replay. */
   readonly isInherited?: boolean;
 }
 
@@ -34,6 +35,14 @@ export interface DueWitnesses {
   /** The key whose earlier effects they stand for. Null if they stand for all. */
   readonly key: string | null;
   readonly witnesses: readonly Witness[];
+}
+
+/** What one inbox lacks. */
+export interface Loss {
+  /** The newest missing witness, with the `since` of all. Its kind is `late` unless a replay can apply what is lost. */
+  readonly witness: Witness;
+  /** Where that replay must begin, in Unix milliseconds. */
+  readonly from: number;
 }
 
 /** The witnesses of a session. */

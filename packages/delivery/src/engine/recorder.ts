@@ -1,4 +1,4 @@
-import type { OutboxEvent, Position } from '@strandline/core';
+import type { OutboxEvent, Position, Witness } from '@strandline/core';
 import type { CommitPrerequisite } from './committer.js';
 import type { AnyHandler } from './handlers.js';
 import type { Erased, IdCheck, SessionContext } from './session-context.js';
@@ -31,7 +31,9 @@ export interface Recorder extends CommitPrerequisite {
 
 /** The parked and pending events that a rebuild has delivered in place of the live pipeline. */
 export interface Rebuilt {
-  /** To be called after a rebuild has released keys. */
+  /** Those that replays and rebuilds have left for the live pipeline, as of the last `load`. */
+  readonly witnesses: readonly Witness[];
+  /** To be called after a replay has held or released keys. */
   load(): Promise<void>;
   /** Wraps the live handler, so that those events settle without a call. */
   guard(handle: AnyHandler): AnyHandler;

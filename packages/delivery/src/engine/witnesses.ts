@@ -12,6 +12,8 @@ interface Entry {
   readonly witness: Witness;
   /** The key whose effects it stands for; null for any. */
   readonly key: string | null;
+  /** A replay has stored it, and may withdraw it. The checkpoint therefore leaves it out. */
+  readonly isAdopted?: true;
 }
 
 /**
@@ -48,14 +50,27 @@ export class SessionWitnesses implements Witnesses {
     }
   }
 
+  get own(): Witness[] {
+    return [...this.#entries.values()].flatMap(({ witness, isAdopted }) => (isAdopted ? [] : witness));
+  }
+
   /** Undefined if there is none. */
   get text(): string | undefined {
-    const texts = Array.from(
-      this.#entries.values(),
-      ({ witness: { inbox, home, digest, at, since, kind } }) =>
-        [inbox, home, digest, at, since, kind].join(),
+    const texts = this.own.map(({ inbox, home, digest, at, since, kind }) =>
+      [inbox, home, digest, at, since, kind].join(),
     );
     return texts.join(' ') || undefined;
+  }
+
+  /** Requires the witnesses that replays have stored, in place of those of the last call. */
+  adopt(witnesses: readonly Witness[] = []): void {
+    for (const [name, { isAdopted }] of this.#entries) if (isAdopted) this.#entries.delete(name);
+    for (const one of witnesses)
+      this.#entries.getOrInsert(nameOf(one), {
+        witness: { ...one, isInherited: true },
+        key: null,
+        isAdopted: true,
+      });
   }
 
   due(events: readonly { readonly key: string }[]): DueWitnesses {

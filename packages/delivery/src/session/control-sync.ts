@@ -173,7 +173,10 @@ export class ControlSync {
     const held = without(controls.held, this.current.held);
     const released = without(this.current.held, controls.held);
     const isChanged = held.some(isReplays) || released.some(isReplays);
-    if (released.some(isReplays)) await this.#parts.rebuilt?.load();
+    if (isChanged) {
+      await this.#parts.rebuilt?.load();
+      this.#context.witnesses.adopt(this.#parts.rebuilt?.witnesses);
+    }
     if (this.#closed) return;
     this.#apply(controls);
     if (isChanged) this.#quickPolls = QUICK_POLLS.count;

@@ -100,6 +100,7 @@ export class Session implements SessionView {
     this.executor = context.executor;
     this.counters = context.counters;
     this.witnesses = context.witnesses;
+    this.witnesses.adopt(rebuilt?.witnesses);
     const recorder = recording?.recorderFor(context) ?? null;
     this.recorder = recorder;
     // The controls are connected last, and are first read at a commit.

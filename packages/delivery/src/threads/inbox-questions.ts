@@ -34,6 +34,7 @@ export function askingThread(handler: number, ask: Ask): InboxAccess {
     coverage: (request) => send('coverage', request),
     lookUp: (request, events) => send('lookUp', request, events),
     suspendExpiry: (request) => send('suspendExpiry', request),
+    losses: (request) => send('losses', request),
     refusal: (owner) => send('refusal', owner),
   };
 }

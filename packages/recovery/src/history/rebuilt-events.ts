@@ -7,6 +7,7 @@ import {
   type IdListStore,
   type OutboxEvent,
   type Position,
+  type Witness,
 } from '@strandline/core';
 import {
   CallContext,
@@ -18,7 +19,7 @@ import {
 } from '@strandline/delivery';
 import { type NoteOf } from '../ledger/kind.js';
 import { Ledger, PagedList } from '../ledger/ledger.js';
-import { REBUILT } from '../ledger/records.js';
+import { REBUILT, WITNESSES } from '../ledger/records.js';
 import { checksumOf } from './entries.js';
 
 type Note = NoteOf<typeof REBUILT>;
@@ -64,6 +65,7 @@ function rebuiltDigestsOf(event: OutboxEvent): string[] {
  * The owner removes a list once none of its events can come again.
  */
 export class RebuiltEvents implements Rebuilt {
+  witnesses: readonly Witness[] = [];
   readonly #store: IdListStore;
   readonly #pipeline: string;
   readonly #compare: (a: Position, b: Position) => number;
@@ -78,6 +80,7 @@ export class RebuiltEvents implements Rebuilt {
   /** Reads the lists that are new. */
   async load(): Promise<void> {
     const ledger = await Ledger.read(this.#store, this.#pipeline);
+    this.witnesses = ledger.each(WITNESSES).flatMap(([, some]) => some);
     for (const [id, note] of ledger.each(REBUILT)) {
       if (this.#lists.has(id)) continue;
       const marks = new Map<string, Set<string>>();

@@ -1,4 +1,4 @@
-import type { HistoryEntry, SourceIdentity, Transaction } from '@strandline/core';
+import type { HistoryEntry, SourceIdentity, Transaction, Witness } from '@strandline/core';
 import { LINE_NOTE, SET_UP_NOTE } from '@strandline/delivery';
 import { z } from 'zod';
 import { COUNT, json, kind, orNull, TEXT, TIME, type Frozen, type NoteOf } from './kind.js';
@@ -465,6 +465,17 @@ export const REBUILT = kind('rebuilt:', {
   item: json(z.tuple([text, text])),
   page: { size: 5_000, lengthOf: ([key]) => key.length, length: 256 * 1_024 + 1 },
 });
+
+const witness = z.object({
+  inbox: text,
+  home: text,
+  digest: text,
+  at: number,
+  since: number,
+  kind: oneOf<Witness['kind']>(),
+});
+/** Under `applied` and `lost`, the witnesses that `ReplayWitnesses` describes. A replay or rebuild, 0.8.0. */
+export const WITNESSES = kind('witnesses:', { note: json(z.array(witness)) });
 
 // Erasure.
 

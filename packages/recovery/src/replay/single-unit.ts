@@ -131,6 +131,8 @@ class SingleUnit implements Units, Unit {
     await this.#replay.handledKeys?.save();
     // An operator may have released the keys since the last check, so that live events came between the replayed ones.
     await this.hold?.confirm();
+    const { witnesses, inbox } = this.#replay;
+    await witnesses?.endStop(async (from) => inbox?.lacksAny(this.#replay, from) ?? true);
     await unmarkRebuilt(config, request, (key) => key === (request.filter.key ?? key));
     if (rebuildsLive(request)) {
       const { key } = request.filter;

@@ -3,6 +3,7 @@ import { PipelineError } from '@strandline/delivery';
 import type { ReplayHost } from './holds/hold-store.js';
 import type { LiveHold } from './holds/live-hold.js';
 import type { InboxReplay } from './inbox/inbox-replay.js';
+import type { ReplayWitnesses } from './inbox/replay-witnesses.js';
 import type { OpenReplayRequest } from './reading/open-replay.js';
 import type { HandledKeys } from './work/handled-keys.js';
 import type { OpenWork } from './work/open-work.js';
@@ -68,6 +69,7 @@ export interface UnitsRequest extends OpenReplayRequest {
   readonly terms: PlanTerms;
   readonly handledKeys: HandledKeys | null;
   readonly inbox: InboxReplay | null;
+  readonly witnesses: ReplayWitnesses | null;
   /** Null if the replay holds no keys. An undefined key stands for all. */
   readonly holdOf: ((keys: readonly (string | undefined)[], signal: AbortSignal) => LiveHold) | null;
   /**

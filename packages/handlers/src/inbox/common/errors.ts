@@ -273,7 +273,7 @@ export function effectsLostError({ table, newest, from, accept }: LostEffects): 
   const command = from === null ? 'rebuild' : 'replay';
   const apply =
     from === null
-      ? advise`A replay cannot apply them all, because the inbox is called by a function of yours, or an event was too old. Run ${strandline('rebuild')}, which needs onReplayStart (docs/guides/projections.md)`
+      ? advise`A replay cannot apply them all, because the inbox is called by a function of yours, an event was too old, or a rebuild has lost effects. Run ${strandline('rebuild')}, which needs onReplayStart (docs/guides/projections.md)`
       : advise`Run ${strandline('replay', '--from', new Date(from).toISOString())}, which applies only what the inbox lacks`;
   return new InboxError(
     'INBOX_EFFECTS_LOST',

@@ -9,7 +9,9 @@ import {
   type InboxCoverage,
   type InboxOwner,
   type InboxRequest,
+  type Loss,
   type OutboxEvent,
+  type Witness,
 } from '@strandline/core';
 import { isCalledByUser } from '@strandline/core/mistakes';
 import type { Database } from './database.js';
@@ -20,6 +22,7 @@ import { Expiry } from './expiry.js';
 import type { HeldClaims } from './held-claims.js';
 import type { ValidOptions } from './options.js';
 import { statesOf, withOrigins } from './origins.js';
+import { WitnessCheck } from './witness-check.js';
 
 /** The name of the records, and what the replay knows of their past. */
 type Subject = { readonly inbox: string } & Pick<InboxRequest, 'hasEarlierRelease' | 'owner'>;
@@ -70,6 +73,15 @@ export class LastingRecords implements InboxAccess {
     await this.#withExpiry(await this.#stored(subject), (expiry) =>
       expiry.suspend(request.replay, request.until),
     );
+  }
+
+  async losses(request: InboxRequest & { readonly witnesses: readonly Witness[] }): Promise<Loss[]> {
+    const [subject, { detectFailover, create, keep }] = [this.#subjectOf(request), this.#options];
+    if (subject === null || !detectFailover) return [];
+    await (await this.#database.table()).prepare(create);
+    const { inbox } = await this.#stored(subject, true);
+    const loss = await new WitnessCheck(this.#database, keep).loss(inbox, request.witnesses);
+    return loss === null ? [] : [loss];
   }
 
   async refusal({ pipeline, environment }: InboxOwner): Promise<{ problem: string; remedy: string } | null> {

@@ -5,11 +5,12 @@ import {
   CLOCK_TOLERANCE,
   type DueWitnesses,
   type HandlerContext,
+  type Loss,
   type OutboxEvent,
   type Witness,
 } from '@strandline/core';
 import { isCalledByUser } from '@strandline/core/mistakes';
-import type { Database, Found } from './database.js';
+import { without, type Database, type Found } from './database.js';
 import { effectsLostError } from './errors.js';
 import { Expiry, idName } from './expiry.js';
 import type { EventDigests } from './origins.js';
@@ -40,8 +41,8 @@ const MAX_FOUND = 64;
 interface Identity extends Pick<Witness, 'inbox' | 'home'> {
   /** The witnesses up to this time are known to have expired. */
   expiredUntil: number;
-  /** Milliseconds by which the database's clock is ahead of this process's, at least. Unknown in a replay. */
-  readonly clock?: number;
+  /** Milliseconds by which the database's clock is ahead of this process's, at least. */
+  readonly clock: number;
 }
 
 /** What one transaction requires. */
@@ -71,11 +72,9 @@ export interface Outcome extends Found {
 export class WitnessCheck {
   readonly #database: Database<unknown>;
   readonly #keep: number;
-  /** By the value of the column `inbox`. */
+  /** Both by `slotOf`. */
   readonly #identities = new Map<string, Identity>();
   readonly #reading = new Map<string, Promise<void>>();
-  /** A replay saves no witnesses, and must not give a table an id, which would accept a loss. */
-  readonly #inReplays = new Map<string, Identity>();
 
   /** @param keep milliseconds */
   constructor(database: Database<unknown>, keep: number) {
@@ -86,18 +85,20 @@ export class WitnessCheck {
   /** Null if `required` can be called. Otherwise a function that reads the id, which concurrent calls share. */
   missingFor(name: string, ctx: HandlerContext): (() => Promise<void>) | null {
     const witnesses = callRecordOf(ctx)?.witnesses;
-    if (witnesses === undefined || this.#identityOf(name, ctx) !== undefined) return null;
-    const read = (): Promise<void> =>
-      this.#identify(
-        name,
-        witnesses.due([]).witnesses.filter(({ isInherited }) => isInherited),
-      ).finally(() => this.#reading.delete(name));
-    return () => this.#reading.getOrInsertComputed(name, read);
+    const slot = slotOf(name, ctx);
+    if (witnesses === undefined || this.#identities.has(slot)) return null;
+    const read = async (): Promise<void> => {
+      const earlier = isLive(ctx)
+        ? witnesses.due([]).witnesses.filter(({ isInherited }) => isInherited)
+        : null;
+      this.#know(slot, await this.#identify(name, earlier).finally(() => this.#reading.delete(slot)));
+    };
+    return () => this.#reading.getOrInsertComputed(slot, read);
   }
 
   /** Null if the pipeline keeps no witnesses. Call it just before the transaction begins. */
   required(name: string, events: readonly OutboxEvent[], ctx: HandlerContext): Requirement | null {
-    const identity = this.#identityOf(name, ctx);
+    const identity = this.#identities.get(slotOf(name, ctx));
     const all = callRecordOf(ctx)?.witnesses?.due(events);
     if (identity === undefined || all === undefined) return null;
     const witnesses = all.witnesses.filter(({ inbox }) => inbox === identity.inbox);
@@ -109,7 +110,7 @@ export class WitnessCheck {
       (time, { transaction }) => Math.max(time, Date.parse(transaction.commitTime)),
       0,
     );
-    const { clock = NaN } = identity;
+    const { clock } = identity;
     const shift = Math.max(newest - at, Math.min(0, clock)) - clock;
     const lead = Math.abs(shift) > CLOCK_TOLERANCE / 2 ? shift : 0;
     return { name, identity, lead, due: { key: all.key, witnesses }, digests: [...digests].sort(), at };
@@ -156,55 +157,83 @@ export class WitnessCheck {
     lacking: readonly string[],
     ctx: HandlerContext,
   ): Promise<void> {
-    if (identity !== this.#inReplays.get(name)) await this.#identify(name, [identity]);
-    const current = this.#identityOf(name, ctx);
-    if (current?.inbox !== identity.inbox) return;
+    if (isLive(ctx)) this.#know(name, await this.#identify(name, [identity]));
+    if (this.#identities.get(slotOf(name, ctx)) !== identity) return;
+    const loss = await this.#lossOf(name, identity, due.witnesses, lacking);
+    if (loss === null) return;
     const { dialect, name: table } = await this.#database.table();
-    const expiry = new Expiry(dialect, this.#sql, table, { inbox: name, keep: this.#keep });
-    const expiredUntil = (await expiry.expiredUntil()) ?? 0;
-    current.expiredUntil = Math.max(current.expiredUntil, expiredUntil);
-    const lost = due.witnesses.filter(({ digest, at }) => lacking.includes(digest) && at > expiredUntil);
-    if (lost.length === 0) return;
-    const newest = Math.max(...lost.map(({ at }) => at));
-    // Older events may have gone to a handler that was no inbox. Records from before the first witness show that they did not.
-    const since = Math.min(...due.witnesses.map((one) => one.since), (await expiry.oldest()) ?? newest);
-    const isReplayable = !lost.some(({ kind }) => kind === 'late') && !(await isCalledByUser(ctx));
-    const afterExpiry = expiredUntil + Math.min(SECOND - (expiredUntil % SECOND), LATE * this.#keep);
+    const { at: newest, kind } = loss.witness;
     const newId = (Number(identity.inbox) + newest) % IDS;
     throw effectsLostError({
       table,
       newest,
-      from: isReplayable ? Math.max(since, Math.ceil(afterExpiry)) : null,
+      from: kind === 'late' || (await isCalledByUser(ctx)) ? null : loss.from,
       accept: `DELETE FROM ${table} WHERE inbox = ${dialect.literal(idName(name))}; ${await this.#insertion(name, newId)};`,
     });
   }
 
-  #identityOf(name: string, ctx: HandlerContext): Identity | undefined {
-    if (callRecordOf(ctx)?.eventsOf === ctx.pipeline) return this.#identities.get(name);
-    return this.#inReplays.getOrInsertComputed(name, () => ({
-      inbox: String(randomInt(IDS)),
-      home: '',
-      expiredUntil: 0,
-    }));
+  /** As `InboxAccess.losses`. */
+  async loss(name: string, witnesses: readonly Witness[]): Promise<Loss | null> {
+    const { dialect, name: table } = await this.#database.table();
+    const identity = await this.#identify(name, witnesses);
+    const own = witnesses.filter(({ inbox }) => inbox === identity.inbox);
+    const digests = own.map(({ digest }) => digest);
+    const found = await this.#database.within((sql) => dialect.related(sql, table, name, digests));
+    const lacking = without(
+      digests,
+      found.map(({ digest }) => digest),
+    );
+    return lacking.length === 0 ? null : this.#lossOf(name, identity, own, lacking);
   }
 
-  /** Reads the id, and stores one if there is none. */
-  async #identify(name: string, earlier: readonly Pick<Witness, 'inbox' | 'home'>[]): Promise<void> {
+  /** Null if the lacking witnesses have expired. */
+  async #lossOf(
+    name: string,
+    identity: Identity,
+    witnesses: readonly Witness[],
+    lacking: readonly string[],
+  ): Promise<Loss | null> {
+    const { dialect, name: table } = await this.#database.table();
+    const expiry = new Expiry(dialect, this.#sql, table, { inbox: name, keep: this.#keep });
+    const expiredUntil = (await expiry.expiredUntil()) ?? 0;
+    identity.expiredUntil = Math.max(identity.expiredUntil, expiredUntil);
+    const lost = witnesses.filter(({ digest, at }) => lacking.includes(digest) && at > expiredUntil);
+    const [newest] = lost.toSorted((a, b) => b.at - a.at);
+    if (newest === undefined) return null;
+    // Older events may have gone to a handler that was no inbox. Records from before the first witness show that they did not.
+    const since = Math.min(...witnesses.map((one) => one.since), (await expiry.oldest()) ?? newest.at);
+    const kind = lost.some((one) => one.kind === 'late' || one.kind === 'rebuilt') ? 'late' : 'applied';
+    const afterExpiry = expiredUntil + Math.min(SECOND - (expiredUntil % SECOND), LATE * this.#keep);
+    return { witness: { ...newest, since, kind }, from: Math.max(since, Math.ceil(afterExpiry)) };
+  }
+
+  #know(slot: string, identity: Identity): void {
+    if (this.#identities.get(slot)?.inbox !== identity.inbox) this.#identities.set(slot, identity);
+  }
+
+  /**
+   * Reads the id, and stores one if there is none.
+   * @param earlier null in a replay, which does not know them. It must not give the table an id, because that would accept a loss.
+   */
+  async #identify(
+    name: string,
+    earlier: readonly Pick<Witness, 'inbox' | 'home'>[] | null,
+  ): Promise<Identity> {
     const { dialect, name: table } = await this.#database.table();
     const select = `SELECT ${dialect.databaseName} AS db, (SELECT ${dialect.milliseconds('recorded_at')} FROM ${table}
       WHERE inbox = ${dialect.literal(idName(name))} AND event = ${dialect.bytes(ZEROS)}) AS id, ${dialect.milliseconds(dialect.now)} AS ms`;
     const [[database = '', stored = '', now] = []] = await this.#sql(select);
     const clock = Number(now) - Date.now();
-    const home = crc32(JSON.stringify([database, table, name])).toString(36);
-    let inbox = stored || (earlier.findLast((one) => one.home === home)?.inbox ?? String(randomInt(IDS)));
-    if (stored === '')
+    const home =
+      stored === '' && earlier === null ? '' : crc32(JSON.stringify([database, table, name])).toString(36);
+    let inbox = stored || (earlier?.findLast((one) => one.home === home)?.inbox ?? String(randomInt(IDS)));
+    if (stored === '' && earlier !== null)
       await this.#sql(await this.#insertion(name, Number(inbox))).catch(async (error: unknown) => {
         // Each library reports a duplicate in its own way.
         inbox = (await this.#sql(select))[0]?.[1] ?? '';
         if (inbox === '') throw error;
       });
-    if (this.#identities.get(name)?.inbox !== inbox)
-      this.#identities.set(name, { inbox, home, clock, expiredUntil: 0 });
+    return { inbox, home, clock, expiredUntil: 0 };
   }
 
   async #insertion(name: string, id: number): Promise<string> {
@@ -214,6 +243,15 @@ export class WitnessCheck {
   }
 
   readonly #sql: Sql = (text) => this.#database.within((sql) => sql(text));
+}
+
+function isLive(ctx: HandlerContext): boolean {
+  return callRecordOf(ctx)?.eventsOf === ctx.pipeline;
+}
+
+/** Each replay reads the id anew, because its witnesses outlast it. */
+function slotOf(name: string, ctx: HandlerContext): string {
+  return isLive(ctx) ? name : `${name} ${String(ctx.replayRun?.id)}`;
 }
 
 function committedAt({ transaction }: OutboxEvent): number {

@@ -31,6 +31,12 @@ export function routedInboxes(table: RouteTable): InboxAccess {
       for (const one of all) await one?.suspendExpiry(request);
     },
 
+    async losses(request) {
+      const losses = [];
+      for (const one of all) losses.push(...((await one?.losses?.(request)) ?? []));
+      return losses;
+    },
+
     async refusal(owner) {
       for (const one of all) {
         const refusal = await one?.refusal?.(owner);

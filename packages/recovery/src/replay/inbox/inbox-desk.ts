@@ -3,8 +3,10 @@ import {
   type InboxAnswer,
   type InboxCoverage,
   type InboxRequest,
+  type Loss,
   type OutboxEvent,
   type SourceIdentity,
+  type Witness,
 } from '@strandline/core';
 import { pause, unlessAborted } from '@strandline/core/timing';
 import { errorFields, hasOutboxTable, outboxServerOf } from '@strandline/delivery';
@@ -69,6 +71,10 @@ export class InboxDesk {
       answers.push(...(await this.#ask(() => this.#access.lookUp({ ...this.#request, outboxServer }, page))));
     }
     return answers;
+  }
+
+  async losses(witnesses: readonly Witness[]): Promise<readonly Loss[]> {
+    return (await this.#ask(async () => this.#access.losses?.({ ...this.#request, witnesses }))) ?? [];
   }
 
   /** Keeps all records from expiring. Call `end` even if this rejects. */

@@ -1,5 +1,5 @@
 import { inboxAccessOf, type InboxCoverage, type OutboxEvent, type Position } from '@strandline/core';
-import { openHandlers } from '@strandline/delivery';
+import { errorFields, openHandlers } from '@strandline/delivery';
 import type { LiveHold } from '../holds/live-hold.js';
 import type { OpenReplayRequest, Sieve } from '../reading/open-replay.js';
 import type { InboxCounts } from '../report/replay.js';
@@ -91,6 +91,31 @@ export class InboxReplay {
       const end = await read(after, request.to, this.#showing(check, keys, request.filter.type));
       if (request.to !== 'now' && check.isOpen) await read(end, 'now', this.#showing(check, keys, null));
     });
+  }
+
+  /** Whether the inbox lacks an event since this time, of a key that this replay has not refused. True if that cannot be read. */
+  async lacksAny(
+    replay: OpenReplayRequest & { readonly openWork: OpenWork },
+    time: number,
+  ): Promise<boolean> {
+    let missing = 0;
+    const sieve: Sieve = (opened, reader) => {
+      const standings = new Standings(this.#desk, opened, reader, undefined);
+      return async (events) => {
+        for (const [{ key }, { state }] of await standings.of(missing > 0 ? [] : events))
+          if ((state === 'missing' || state === 'in doubt') && !this.#refused.has(key)) missing += 1;
+        return [];
+      };
+    };
+    const range = { from: { time: new Date(time).toISOString() }, to: 'now', fromTable: false } as const;
+    const request = { ...replay.request, ...range, dryRun: true, allowIncomplete: false, filter: {} };
+    try {
+      await (await replay.openWork({ ...replay, request, sieve })).work(new Tally()).run();
+    } catch (error) {
+      replay.log.warn({ err: errorFields(error) }, 'cannot check whether the inbox lacks other events');
+      return true;
+    }
+    return missing > 0 || replay.signal.aborted;
   }
 
   /**

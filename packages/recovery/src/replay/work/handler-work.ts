@@ -25,6 +25,7 @@ import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from '../handover/handover.js';
 import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js';
+import type { ReplayWitnesses } from '../inbox/replay-witnesses.js';
 import { OperatorHolds } from '../holds/operator-holds.js';
 import { obeysHolds } from '../request/options.js';
 import { clearsKeys } from '../request/plan-terms.js';
@@ -40,6 +41,7 @@ interface HandlerWorkOptions extends OpenReplayRequest {
   readonly tally: Tally;
   readonly handover: Handover | null;
   readonly handledKeys?: HandledKeys | null;
+  readonly witnesses?: ReplayWitnesses | null;
   /** For a replay of several keys, in which one key can fail while the others finish. */
   readonly group?: {
     guard(handle: AnyHandler): AnyHandler;
@@ -119,6 +121,7 @@ export class HandlerWork implements ReplayWork {
       await this.#markStarted();
       await this.#holds?.start();
       await this.#session.run(identity, ids);
+      await this.#options.witnesses?.save(this.#session.witnesses.own);
     } catch (error) {
       if (!(error instanceof OwnershipLostError)) throw error;
       throw reportsLostEffects(error) ? this.#effectsLost(error) : this.#taken(error);
