@@ -118,7 +118,8 @@ export class OnGap {
     if (!(thrown instanceof StrandlineError)) throw thrown;
     const cause = thrown as StrandlineError;
     if (cause.transient) throw waitsToCheck(cause);
-    if ((await this.#kindOf(cause)) !== null) throw cause;
+    // A repair without its list cannot continue, whatever an operator accepts.
+    if (cause.code === 'VERIFY_PLAN_LOST' || (await this.#kindOf(cause)) !== null) throw cause;
     await new LogDoubts(this.#config).refuse(uncheckedServer(cause, await this.#server()));
     return null;
   }
