@@ -131,14 +131,8 @@ async function contentOf(
 }
 
 /**
-<<<<<<< HEAD
  * Whether the row is read again by the repair or the start snapshot that made the entry, so that a difference is an update. A repair
  * leaves out a row whose id was taken meanwhile. After a snapshot, the log has the insert of such a row, and that is compared.
-=======
- * The insert that a row is, even if the two differ. An operator may have accepted the row as reformatted or changed, or it
- * may have been updated since its repair has compared it. And each
- * session of a repair reads its rows anew, but leaves out one whose id was taken meanwhile.
->>>>>>> 3d8163556 (Keep the key and the entry of an updated row)
  */
 function isReadAgain(
   row: Pick<OutboxEvent, 'key' | 'position'>,
