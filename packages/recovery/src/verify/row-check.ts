@@ -29,6 +29,7 @@ import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import { RecentEntries } from '../coverage/row-order.js';
 import type { RowCounts } from '../ledger/records.js';
+import { isSameRecord } from '../reuse/inserts.js';
 import { outdatedBy } from '../reuse/stops.js';
 import type { CheckProgress } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
@@ -361,9 +362,19 @@ export class RowCheck {
       this.reused.add(record.id);
       // The row may have been recorded again, with its present content.
       const ofId = known?.get(record.id);
+      if (this.#isOfLostCommit(record, ofId)) continue;
       if (ofId === undefined || !recordsOfId(record.id, ofId).some(fits)) this.changed.add(record.id);
     }
     return records.filter((record, index) => rows[index] !== null && !others.has(record));
+  }
+
+  /** A dead letter outlasts a commit that a failover has lost. Any row with its id is then new, which leaves nothing to decide. */
+  #isOfLostCommit(
+    { transaction }: Partial<Pick<HistoryEntry, 'id' | 'transaction'>>,
+    ofId?: RecordedId,
+  ): boolean {
+    const own = transaction && ofId?.entries?.find((entry) => isSameRecord(entry.transaction, transaction));
+    return own !== undefined && this.#timeline.isLost(own);
   }
 
   #keep(row: OutboxEvent, isCertain: boolean): void {
