@@ -313,7 +313,8 @@ export class Comparison {
       gap,
       isKept: log.kept !== undefined,
       gaps,
-      isBaselineUnsure,
+      // The baseline hides nothing if the history or the log has all of its rows.
+      isBaselineUnsure: isBaselineUnsure && counts.preexisting + changed > 0,
       isRetyped,
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
