@@ -257,7 +257,9 @@ export class Job {
     }
     // `Losses.watch` runs the repair that the errors of a lost log ask for.
     const isLostLog = stage.losses.count > 0 && (isTransient || LOST_LOG.test(message));
-    const isAdvised = await this.#takeAdvice(message);
+    // It also answers the pipeline's question about a reused id.
+    const isAsked = stage.losses.hasReusedIds && message.includes('Start the pipeline, which asks');
+    const isAdvised = isAsked || (await this.#takeAdvice(message));
     if (!isAdvised && !isLostLog && !REPEAT.test(message)) stage.broken('a rebuild fails', message);
     await stage.world.sleep(RETRY_DELAY);
     return true;

@@ -48,20 +48,36 @@ export class Losses {
     });
   }
 
-  /** The error of a stopped pipeline advises `verify --repair`, and that command advises a start. */
+  /** The error of a stopped pipeline advises `verify --repair` or `--accept-reused`, and then a start. */
   async watch(owner: Supervisor): Promise<never> {
     const { world, application, seen } = this.#stage;
     const review = (): void => undefined;
     for (;;) {
       await world.sleep(WATCH_INTERVAL);
       if (owner.failure === null || this.count === 0) continue;
+      if (owner.failure === 'HISTORY_IDS_REUSED') {
+        if (!this.hasReusedIds) this.#stage.broken('the pipeline stops', owner.failure);
+        await world.runIn(application.define('verify'), COMMAND_TIMEOUT, (pipeline) =>
+          pipeline.verify({ acceptReused: 'new' }),
+        );
+        owner.resume();
+        continue;
+      }
       const outcome = await world.runIn(application.define('repair'), COMMAND_TIMEOUT, (pipeline) =>
         pipeline.repair({ review }),
       );
+      // The repair runs the pipeline, whose next start asks the same.
+      if (outcome.kind === 'failed' && outcome.code === 'HISTORY_IDS_REUSED') owner.resume();
       if (outcome.kind !== 'done') continue;
       seen.repairs += 1;
       owner.resume();
     }
+  }
+
+  /** A new row has taken the id of a lost commit. */
+  get hasReusedIds(): boolean {
+    const { world } = this.#stage;
+    return world.rows.some((row) => world.hasOldId(row));
   }
 
   #prepare({ kind }: LogFault): () => void {
