@@ -8,16 +8,22 @@ import {
   type RecordedEntry,
   type SourceStream,
 } from '@strandline/core';
-import { decodePosition, isLogPosition, type HistoryConfig } from '@strandline/delivery';
+import {
+  decodePosition,
+  isLogPosition,
+  isSameServer,
+  type Compare,
+  type HistoryConfig,
+} from '@strandline/delivery';
 import { changedChecksumOf, entryOf, pairOf, wasUndeliverable } from '../history/entries.js';
 import { isVoid } from '../history/generations.js';
 import type { HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
-import { isCut, reachesLog } from '../history/spans.js';
+import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans, reachesLog } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
 import { GAP, INSERTS, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
-import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf } from './inserts.js';
+import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf, timeOf } from './inserts.js';
 
 /** A pipeline's history, as one session sees it. */
 export interface Records {
@@ -95,6 +101,24 @@ export async function earlierInserts(
     found.set(nameOf(event), inserts);
   }
   return found;
+}
+
+/**
+ * Whether only a time is known of the insert, and the event's position shows that it is another one: no span has had that position.
+ * The event may still have come from the table, from another server, or in a span that has expired, unless it is later than that time.
+ */
+export function isOtherThanForgotten(records: Records, event: OutboxEvent, insert: Insert): boolean {
+  const [{ stream }, { position }, spans] = [records, event, records.spans()];
+  if (insert.isGone !== true || insert.checksum !== null || !isLogPosition(position)) return false;
+  const compare: Compare = (a, b) => stream.compare(a, b);
+  const here = spans.filter(({ identity }) => isSameServer(identity, stream.identity));
+  const wasRead = logSpans(here.map(beforeExpiry), compare).some(
+    ({ after, through }) => compare(after, position) < 0 && compare(position, through) <= 0,
+  );
+  const hasAllSpans = spans.every(
+    (span, index) => span.id === index + 1 && here.includes(span) && (isLogSpan(span) || !hasExpired(span)),
+  );
+  return !wasRead && (hasAllSpans || (here.length > 0 && timeOf(event) > timeOf(insert)));
 }
 
 /** A time by which the events of all expired entries had committed. */

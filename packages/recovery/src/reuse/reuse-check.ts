@@ -13,7 +13,13 @@ import { entryOf } from '../history/entries.js';
 import { ExpiredIds, type SeenIds } from '../history/seen-ids.js';
 import { INSERTS, REUSE, REUSED_UP_TO, type Insert, type Reuse } from '../ledger/records.js';
 import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
-import { earlierInserts, serverIn, storedInserts, type Records } from './earlier-inserts.js';
+import {
+  earlierInserts,
+  isOtherThanForgotten,
+  serverIn,
+  storedInserts,
+  type Records,
+} from './earlier-inserts.js';
 import {
   insertBefore,
   insertOf,
@@ -185,7 +191,8 @@ export class ReuseCheck implements IdCheck {
       if (!isFromTable(event)) seen.foundNew(event.table, suspect.id);
       return own;
     }
-    const same = sameInsert(inserts, event, this.#rules, suspect.wasRead);
+    const possible = inserts.filter((one) => !isOtherThanForgotten(this.#parts, event, one));
+    const same = sameInsert(possible, event, this.#rules, suspect.wasRead);
     if (same !== undefined)
       return isSameRecord(same.transaction, own.transaction) ? same : { ...own, reuse: same.reuse };
     const reuse = reuseOf(event, own, inserts);
