@@ -43,6 +43,7 @@ import { Baseline } from './repair/baseline.js';
 import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
 import { ReuseCheck } from './reuse/reuse-check.js';
+import { recordLetters } from './reuse/unrecorded-letters.js';
 import { warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
 import { isUnproven } from './verify/change-of-server.js';
@@ -169,8 +170,8 @@ export class OwnerRecovery implements RunnerRecovery {
   }
 
   async record(stream: SourceStream, earlier: EarlierLog): Promise<Recording | null> {
-    const { config } = this.#runner;
-    const history = await openHistory(config, stream, earlier);
+    const { config, signal } = this.#runner;
+    const history = await openHistory(config, stream, earlier, (seen) => recordLetters(config, seen, signal));
     this.#history = history;
     if (history === null) return null;
     const [{ owned, notes }, lists] = [history, this.#lists];

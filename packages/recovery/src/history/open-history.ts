@@ -24,6 +24,7 @@ import { beginNoting, LateEvents } from './late-keys.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
+import type { SeenIds } from './seen-ids.js';
 import { sequenceOf } from './sequence.js';
 import {
   beforeExpiry,
@@ -93,11 +94,14 @@ export async function claimHistory(
  * span begins, and any gap before it is noted.
  *
  * Returns null if the pipeline has no history. Throws `OwnershipLostError` if the history has a newer owner.
+ *
+ * @param atBreak runs before a span is begun or extended, if the events that the last owner left unrecorded may not come again
  */
 export async function openHistory(
   config: PipelineConfig,
   stream: SourceStream,
   earlier: EarlierLog,
+  atBreak?: (seen: SeenIds) => Promise<void>,
 ): Promise<OpenedHistory | null> {
   if (config.history === undefined) return null;
   const { epoch, watermark } = stream.offset;
@@ -129,6 +133,9 @@ export async function openHistory(
     ...owned.newSpan(watermark),
     ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
   };
+  const isUnbroken =
+    at.kind === 'log' && found !== undefined && isSameServer(found.identity, stream.identity);
+  if (!isUnbroken) await atBreak?.(owned.ids);
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);
   const writer =

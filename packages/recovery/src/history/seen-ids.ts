@@ -79,6 +79,11 @@ export class SeenIds {
     return isNew ? 'new' : 'unknown';
   }
 
+  /** An earlier session has read this id, and may not have saved that. Call it before any event is read. */
+  cover(table: string, id: IntegerId): void {
+    if (id > (this.#saved.get(table) ?? (this.isComplete ? -Infinity : Infinity))) this.#saved.set(table, id);
+  }
+
   /** The history lacks this id. If the table's highest id was unknown, its counter is taken to have reached new ids. */
   foundNew(table: string, id: IntegerId): void {
     const ids = this.#of(table);

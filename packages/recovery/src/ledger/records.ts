@@ -166,7 +166,7 @@ const insert = z.object({
   reuse: text.optional(),
   by: text.optional(),
 });
-/** By a digest of table and id, one page with one item: the inserts that have had a reused id. It has no note. The owner, 0.8.0. */
+/** By a digest of table and id, one page with one item: the inserts that have had a reused id, or one that only a dead letter showed. It has no note. The owner, 0.8.0. */
 export const INSERTS = kind('inserts:', { item: json(z.array(insert)) });
 export type Insert = Frozen<z.infer<typeof insert>>;
 /** For each table with `INSERTS`, an id above which there are none. The owner, 0.8.0. */

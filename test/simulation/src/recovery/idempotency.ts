@@ -53,11 +53,14 @@ export class IdempotencyKeys {
     this.#uses.set(key, uses);
     let use = uses.find((one) => one.row === row);
     if (use === undefined) {
-      // It was read before the others, and the history has lost it or was off.
-      const isOnlyParked = this.#world.letterOf(row) !== null && !this.#recorded.has(entryName(event));
+      // A process without a history has parked it, and has not compared it with the others.
+      const isOnlyParked =
+        this.#world.wasHistoryOff &&
+        this.#world.letterOf(row) !== null &&
+        !this.#recorded.has(entryName(event));
       for (const other of uses) {
-        const isKnown =
-          session !== null && !isOnlyParked && (this.#isRecorded(other) || other.sessions.has(session));
+        const isStored = this.#isRecorded(other) || this.#world.letterOf(other.row) !== null;
+        const isKnown = session !== null && !isOnlyParked && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }

@@ -1192,4 +1192,18 @@ export const failovers: readonly Found[] = [
       commands: [],
     },
   },
+  {
+    name: 'a failover lost the list of a repair, and the check of the new server offered to accept that',
+    scenario: scenario(
+      73012,
+      { log: 'binlog', onGap: 'repair', sharedStore: true, checks: true, horizon: 'wrapped' },
+      {
+        commits: [commit(3_115, 'aa')],
+        faults: [
+          { at: 3_118, kind: 'lose log', down: 0 },
+          { at: 3_459, kind: 'failover', down: 50, lag: 150 },
+        ],
+      },
+    ),
+  },
 ];

@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** Ids that come again for other inserts. */
@@ -36,6 +37,46 @@ export const reusedIds: readonly Found[] = [
       {
         commits: [commit(100, 'a'), commit(700, 'b'), commit(1_500, 'c')],
         faults: [{ at: 1_200, kind: 'failover', down: 0, lag: 600 }],
+      },
+    ),
+  },
+  {
+    name: 'only a dead letter has the id of a lost commit',
+    scenario: scenario(
+      1,
+      { log: 'binlog' },
+      {
+        commits: [commit(100, 'a'), commit(700, 'B'), commit(1_500, 'c')],
+        faults: [{ at: 1_200, kind: 'failover', down: 484, lag: 600 }],
+      },
+    ),
+  },
+  {
+    name: 'only a dead letter has an id after the log is lost and the table truncated',
+    scenario: scenario(
+      1,
+      { log: 'binlog' },
+      {
+        commits: [commit(700, 'B'), commit(1_500, 'c')],
+        faults: [
+          { at: 1_000, kind: 'reuse ids', down: 284 },
+          { at: 990, kind: 'lose log', down: 0 },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an id came again just after its event, which expired before the new one was read',
+    scenario: recoveryScenarioOf(7200601),
+  },
+  {
+    name: 'a replay took an event from before the history for a forgotten one with its id',
+    scenario: scenario(
+      1,
+      { log: 'binlog', expires: true, deletesRows: true, oldRows: 2 },
+      {
+        commits: [commit(1_300, 'ba'), commit(2_490, 'ba'), commit(9_000, 'c')],
+        faults: [{ at: 2_430, kind: 'reuse ids', down: 0 }],
       },
     ),
   },
