@@ -7,6 +7,8 @@ import { parseMysqlOptions, type MysqlOptions } from '../src/config/config.js';
 import type { MysqlFacts } from '../src/diagnose/facts.js';
 import { MYSQL_CHECKS } from '../src/diagnose/index.js';
 
+const PRIMARY = { channels: [], logsReplicated: true, mayList: true, mayHaveMore: false, reordering: null };
+
 const DAY = 86_400;
 
 interface Changes {
@@ -66,7 +68,7 @@ function facts({ facts = {}, variables = {}, options = {} }: Changes): MysqlFact
       },
     },
     log: { answer: { only: [], without: [] } },
-    replication: { answer: { channels: [], logsReplicated: true, mayHaveMore: false, reordering: null } },
+    replication: { answer: PRIMARY },
     receivesWrites: { answer: true },
     address: 'db:3306',
     isBalanced: false,
@@ -110,7 +112,7 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     {
       facts: {
         replication: {
-          answer: { channels: [], logsReplicated: true, reordering: 'replica_preserve_commit_order' },
+          answer: { ...PRIMARY, reordering: 'replica_preserve_commit_order' },
         },
       },
     },
@@ -150,7 +152,7 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'a replica that does not log',
     {
       facts: {
-        replication: { answer: { channels: [new Map()], logsReplicated: false, mayHaveMore: false } },
+        replication: { answer: { ...PRIMARY, channels: [new Map()], logsReplicated: false } },
       },
     },
   ],
@@ -158,7 +160,11 @@ it.each<readonly [string, Finding['result'], string, Changes]>([
     'mysql-replica-updates',
     'warn',
     'a server whose channels the user may not list',
-    { facts: { replication: { answer: { channels: [], logsReplicated: false, mayHaveMore: true } } } },
+    {
+      facts: {
+        replication: { answer: { ...PRIMARY, logsReplicated: false, mayList: false, mayHaveMore: true } },
+      },
+    },
   ],
   ['mysql-server-id', 'fail', 'that of the server', { variables: { server_id: '77' } }],
   ['mysql-server-id', 'fail', 'that of a replica', { facts: { replicas: { answer: [5, 77] } } }],

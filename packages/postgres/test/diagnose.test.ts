@@ -95,6 +95,8 @@ function column(name: string, changes: Partial<ColumnDescription> = {}): ColumnD
     isGenerated: false,
     isPublishable: true,
     isSerial: false,
+    isCounter: false,
+    isPartitionKey: false,
     isPrimary: false,
     ...changes,
   };
@@ -158,6 +160,7 @@ function facts({ facts = {}, server, settings, table, slot, options }: Changes):
         sqlName: '"public"."outbox"',
         kind: 'table',
         persistence: 'permanent',
+        uniqueColumns: [],
         unlogged: [],
         child: null,
         columns: [column('id'), column('key')],

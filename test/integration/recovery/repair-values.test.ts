@@ -103,8 +103,10 @@ describe.each(databaseKinds)('a repair on %s', (kind) => {
     });
 
   test('has its time stated by doctor, whose remedy for an id without an index works', async () => {
-    await using app = await project(kind, 'assigned');
-    await app.sql(`alter table outbox drop ${app.isPostgres ? 'constraint outbox_pkey' : 'primary key'}`);
+    await using app = await project(kind, 'serial');
+    await app.sql(
+      `alter table outbox drop ${app.isPostgres ? 'constraint outbox_pkey' : 'primary key, modify id bigint not null'}`,
+    );
     const { result, found, remedy } = await repairCost(app);
     expect([result, found]).toEqual(['warn', expect.stringContaining('no index finds a row by id')]);
     await app.sql(remedy ?? '');

@@ -76,6 +76,7 @@ describe('what a rebuild of the keys a and c lacks, if the history begins after 
       isOrigin: false,
       outbox: await stage.config.source.outbox(timeline.request.opening),
       fromTable,
+      acceptOrder: false,
       isStrict: true,
       keys: new Set(['a', 'c']),
     });

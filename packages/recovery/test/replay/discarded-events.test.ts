@@ -54,7 +54,7 @@ function discardedIn(store: HistoryStore): DiscardedEvents {
     name: 'shop',
     source: { given: {} },
     history: { store },
-  } as unknown as unknown as PipelineConfig);
+  } as unknown as PipelineConfig);
 }
 
 describe.each(['a mark', 'a dead letter'])('when only %s is left of a discarded event, a rebuild', (left) => {
