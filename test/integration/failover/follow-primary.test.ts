@@ -132,11 +132,17 @@ class Service implements AsyncDisposable {
 }
 
 /** Resolves when a reader without ownership, as that of `tail`, has seen a row. */
-async function tailUntil(url: string, pipeline: string, id: string): Promise<{ seen: Promise<void> }> {
+async function tailUntil(
+  url: string,
+  pipeline: string,
+  id: string,
+  staysOnServer = false,
+): Promise<{ seen: Promise<void> }> {
   const signal = AbortSignal.timeout(60_000);
   const reader = await sourceAt(url).reader({ pipeline, from: 'now', signal, log: new TestLog() });
   const read = async (): Promise<void> => {
-    for await (const { events } of reader.read()) if (events.some((event) => event.id === id)) return;
+    for await (const { events } of reader.read({ staysOnServer }))
+      if (events.some((event) => event.id === id)) return;
     throw new Error(`The reader did not see row ${id}.`);
   };
   const seen = read();
@@ -171,6 +177,7 @@ test.each([
     await service.applied(before, 1);
     // A reader stops if it has read what the old primary wrote after the promotion.
     const tail = old === 'read-only' ? await tailUntil(address.url, 'orders', '2') : null;
+    const bounded = old === 'read-only' ? await tailUntil(address.url, 'orders', 'lost', true) : null;
 
     if (old === 'read-only') {
       await query(before, 'set global read_only = on');
@@ -184,6 +191,8 @@ test.each([
 
     await service.applied(after, 1, 2);
     await tail?.seen;
+    if (bounded !== null)
+      await expect(bounded.seen).rejects.toMatchObject({ code: 'MYSQL_UNREACHABLE', transient: true });
     await service.until('no problem is left', () => service.problems.length === 0);
     const locks = "select id from information_schema.processlist where info like 'select get_lock%'";
     await service.until(
@@ -236,6 +245,7 @@ test('postgres: every connection follows an address or a list of hosts while the
     await service.applied(on(primary, service.name), 1);
   }
   const tail = await tailUntil(moved.url, 'moved', '2');
+  const bounded = await tailUntil(moved.url, 'moved', 'lost', true);
   expect(fenced.problems).toEqual([]);
 
   await query(primary.url, 'alter database fenced set default_transaction_read_only = on');
@@ -255,6 +265,7 @@ test('postgres: every connection follows an address or a list of hosts while the
   await tail.seen.catch((error: unknown) => {
     expect(String(error)).toContain('A failover discarded the log');
   });
+  await expect(bounded.seen).rejects.toThrow(/the server has changed|A failover discarded the log/);
   await fenced.until('the fence is reported', () => fenced.problems.includes('SOURCE_READ_ONLY'));
   // A new connection of its SQL store is read-only by default, and still writes the status report.
   await run(

@@ -19,6 +19,8 @@ export interface UndeliverableEvent extends OutboxEvent {
 export interface ReadOptions {
   /** `throw` (default): reading fails at an undeliverable event. `include`: the caller must check `isUndeliverable`. */
   readonly undeliverable?: 'throw' | 'include';
+  /** The caller waits for a position that a new server may lack, so a reader fails with a transient error instead of following a failover. */
+  readonly staysOnServer?: boolean;
 }
 
 /** Why an event is undeliverable. It never quotes the payload. */

@@ -8,9 +8,10 @@ import type {
   SourceIdentity,
 } from '@strandline/core';
 import { withReadOptions } from '@strandline/source-kit';
+import { ServerChange } from '@strandline/sql';
 import { readLogEnd } from '../catalog/binlog.js';
 import { LogFiles } from '../catalog/log-files.js';
-import { isTransient } from '../connection/connect-errors.js';
+import { connectError, isTransient } from '../connection/connect-errors.js';
 import { withSession } from '../connection/connection.js';
 import type { MysqlIdentity } from '../continuity/identity.js';
 import { withReusableIds } from '../continuity/reusable-ids.js';
@@ -45,6 +46,9 @@ export class MysqlLogReader implements LogReader {
   readonly #server: ServerConditions;
   readonly #batches: AsyncGenerator<SourceBatch>;
   readonly #signal: AbortSignal;
+  #staysOnServer = false;
+  /** Ends a read that stays on its server. The follower would retry an error that `check` throws. */
+  #change: Error | null = null;
   #released: Promise<void> | undefined;
   #start: Position;
   /** The requested start time in Unix seconds, until the first event that committed at or after it has been found. */
@@ -104,8 +108,11 @@ export class MysqlLogReader implements LogReader {
       from: position,
       after,
       connected,
-      // A reader has no ownership to lose.
-      check: () => undefined,
+      check: () => {
+        if (!this.#staysOnServer || this.#log.server.facts.server === live.facts.server) return;
+        this.#change = connectError(new ServerChange(), live.connector.target);
+        this.#end();
+      },
       explain: (error) => explainHistory(error, live),
     });
     this.#server = new ServerConditions({
@@ -127,6 +134,7 @@ export class MysqlLogReader implements LogReader {
   }
 
   read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
+    this.#staysOnServer = options?.staysOnServer === true;
     return withReadOptions(this.#readAll(), options, () => this.close());
   }
 
@@ -138,6 +146,7 @@ export class MysqlLogReader implements LogReader {
         const events = this.#since === null ? batch.events : this.#eventsSince(batch.events, this.#since);
         if (events.length > 0 || batch.passed !== null) yield { events, passed: batch.passed };
       }
+      if (this.#change !== null) throw this.#change;
     } finally {
       this.#end();
     }

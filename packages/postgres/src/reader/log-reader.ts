@@ -1,6 +1,7 @@
 import type { Logger, LogReader, Position, ReadOptions, SourceBatch, SourceIdentity } from '@strandline/core';
 import { Reconnector, withReadOptions } from '@strandline/source-kit';
-import { endClient } from '@strandline/sql';
+import { endClient, ServerChange } from '@strandline/sql';
+import { connectError } from '../connection/connect-errors.js';
 import { LiveLog } from '../stream/live-log.js';
 import { createPending } from '../stream/pending.js';
 import { bytesBetween, comparePositions, logPoint, parsePosition } from '../position/position.js';
@@ -55,10 +56,10 @@ export class PostgresLogReader implements LogReader {
   }
 
   read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
-    return withReadOptions(this.#readAll(), options, () => this.close());
+    return withReadOptions(this.#readAll(options?.staysOnServer === true), options, () => this.close());
   }
 
-  async *#readAll(): AsyncGenerator<SourceBatch> {
+  async *#readAll(staysOnServer: boolean): AsyncGenerator<SourceBatch> {
     try {
       while (!this.#isClosed()) {
         try {
@@ -66,6 +67,8 @@ export class PostgresLogReader implements LogReader {
         } catch (error) {
           if (this.#isClosed()) return;
           await this.#recover(error);
+          if (staysOnServer && this.#live.checkpoint.identity['timeline'] !== this.identity['timeline'])
+            throw connectError(new ServerChange(), this.#options.request.connector.target);
         }
       }
     } finally {

@@ -122,7 +122,7 @@ export async function* eventsUntil(
   signal: AbortSignal,
 ): AsyncGenerator<readonly OutboxEvent[]> {
   if (reader.compare(reader.start, end) >= 0) return;
-  for await (const { events, passed } of reader.read({ undeliverable: 'include' })) {
+  for await (const { events, passed } of reader.read({ undeliverable: 'include', staysOnServer: true })) {
     yield events;
     if (passed !== null && reader.compare(passed, end) >= 0) return;
   }
