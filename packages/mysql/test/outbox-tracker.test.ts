@@ -9,16 +9,27 @@ interface Options extends Partial<LoggedStatement> {
   readonly flavour?: 'mysql' | 'mariadb';
   readonly complete?: boolean;
   readonly autoIncrement?: boolean;
+  readonly hasStandardCounter?: boolean;
 }
 
 /** The verdict on the last of the statements, which are separated by `;;`. */
 function track(
   statements: string,
-  { flavour = 'mysql', complete = true, autoIncrement = true, ...logged }: Options = {},
+  {
+    flavour = 'mysql',
+    complete = true,
+    autoIncrement = true,
+    hasStandardCounter = false,
+    ...logged
+  }: Options = {},
 ): { tracker: OutboxTracker; verdict: string } {
   let verdict = 'passes';
   const writers = new OutboxWriters(OUTBOX, [], complete);
-  const tracker = new OutboxTracker({ ...OUTBOX, writers, autoIncrement }, flavour, () => undefined);
+  const tracker = new OutboxTracker(
+    { ...OUTBOX, writers, autoIncrement, hasStandardCounter },
+    flavour,
+    () => undefined,
+  );
   for (const query of statements.split(';;')) {
     verdict = 'passes';
     if (
@@ -79,7 +90,11 @@ describe('a statement in the log', () => {
     ['orders', {}, 'doubts'],
     ['orders', { generatedId: true }, 'stops'],
     ['orders', { autoIncrement: false }, 'stops'],
-    ['crm.orders', { generatedId: true, statusVars: '\x01crm\0' }, 'doubts'],
+    ['crm.orders', { generatedId: true, statusVars: '\x01crm\0' }, 'passes'],
+    ['orders', { hasStandardCounter: true, flavour: 'mariadb' }, 'passes'],
+    ['orders', { hasStandardCounter: true, flavour: 'mariadb', generatedId: true }, 'stops'],
+    ['crm.orders', { hasStandardCounter: true, flavour: 'mariadb' }, 'passes'],
+    ['crm.orders', { hasStandardCounter: true, flavour: 'mariadb', generatedId: true }, 'doubts'],
     ['crm.orders', { statusVars: '\x02crm\0shop\0' }, 'stops'],
     ['crm.orders', { autoIncrement: false, statusVars: '\x02crm\0shop\0' }, 'stops'],
     ['crm.orders', {}, 'stops'],

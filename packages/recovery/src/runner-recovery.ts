@@ -293,7 +293,7 @@ export class OwnerRecovery implements RunnerRecovery {
     } catch (error) {
       const maySettle = error instanceof DoubtError && doubt.occurrence !== undefined;
       if (!maySettle || (await this.#onGap?.lacksNoRow()) !== true) throw error;
-      await this.#doubts.settle(doubt);
+      await this.#doubts.accept(doubt);
     }
     this.#doubt = null;
   }

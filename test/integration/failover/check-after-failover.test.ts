@@ -3,6 +3,7 @@ import type { OutboxReader, Source } from '@strandline/core';
 import type { PostgresServer } from '@strandline/servers';
 import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
 import { afterEach, expect, test, vi } from 'vitest';
+import { withoutHistory } from '../shared/history-stage.js';
 import { Cluster } from '../shared/postgres-cluster.js';
 import { Deployment, row, run } from '../shared/postgres-deployment.js';
 import { range } from '../shared/verify-project.js';
@@ -18,8 +19,9 @@ class Site extends Deployment {
   readonly #cluster = new Cluster('16');
   #server: PostgresServer | null = null;
 
-  static async with(table: string, settings = {}): Promise<Site> {
+  static async with(table: string, settings = {}, hasHistory = true): Promise<Site> {
     const site = new Site();
+    site.hasHistory = hasHistory;
     site.#server = await site.#cluster.start('db', settings);
     await site.install(site.#server, table);
     await site.startWithRow();
@@ -27,11 +29,12 @@ class Site extends Deployment {
   }
 
   override define(): Pipeline {
+    const store = deadLetters({ postgres: { url: this.admin } });
     return definePipeline({
       name: this.name,
       source: this.#watched(postgres(this.options)),
       offsets: memoryOffsets({ storage: this.storage }),
-      deadLetters: deadLetters({ postgres: { url: this.admin } }),
+      deadLetters: this.hasHistory ? store : withoutHistory(store),
       onGap: this.onGap,
       log: this.log,
       handle: (event) => this.events.push(event),
@@ -173,6 +176,57 @@ test('without the privilege for the check, it stops until an operator accepts th
   await site.sql(row(3));
   await site.start();
   await site.delivers(1, 2, 3);
+});
+
+test('without a history, it stops until an operator confirms this server, or accepts all', async () => {
+  await using site = await Site.with(SERIAL, {}, false);
+  const warned = async (): Promise<string | undefined> =>
+    (await site.doctor()).find(({ check }) => check === 'pipeline-failover-check')?.result;
+  const failOver = async (id: number): Promise<void> => {
+    await site.release();
+    await site.promote();
+    await site.sql(row(id));
+    await site.start();
+  };
+  await failOver(2);
+  const { remedy } = await site.failure('PIPELINE_LOG_DOUBT');
+  expect([site.ids, await warned()]).toEqual([[1], 'warn']);
+  await using operator = site.define();
+  await operator.offset.set({ position: /offsets set '?([^'` ]+)/.exec(remedy)?.[1] ?? '' });
+  await site.start();
+  await site.delivers(1, 2);
+
+  await failOver(3);
+  await site.failure('PIPELINE_LOG_DOUBT');
+  expect((await operator.verify({ accept: true })).accepted).toHaveLength(1);
+  expect(await warned()).toBeUndefined();
+  await failOver(4);
+  await site.delivers(1, 2, 3, 4);
+});
+
+test('a rewrite that cannot be checked is settled by the table, and an acceptance covers no later one', async () => {
+  // The check takes two slots, and a comparison one.
+  await using site = await Site.with(SERIAL, { max_replication_slots: '2' });
+  const rewrite = async (...statements: string[]): Promise<void> => {
+    await site.release();
+    await site.sql(...statements);
+    await site.start();
+  };
+  const unlogged = (id: number): Promise<void> =>
+    rewrite('alter table rest set unlogged', row(id), 'alter table rest set logged', row(id + 1));
+  await rewrite('vacuum full rest', row(2));
+  await site.delivers(1, 2);
+
+  await unlogged(3);
+  await site.failure('PIPELINE_LOG_DOUBT');
+  await using operator = site.define();
+  expect(await operator.verify({ accept: true })).toMatchObject({ missing: 1, accepted: [{}] });
+  await site.start();
+  await site.delivers(1, 2, 4);
+
+  await unlogged(5);
+  await site.failure('PIPELINE_LOG_DOUBT');
+  expect(site.ids).toEqual([1, 2, 4]);
 });
 
 test('a row that is deleted before an automatic repair reaches it stops the repair, until that is accepted', async () => {

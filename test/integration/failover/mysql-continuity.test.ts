@@ -189,6 +189,35 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.delivered(1);
   });
 
+  test('the acceptance of statements on one table does not cover another', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.sql(
+      'create table sums (n int)',
+      'create table orders (n int)',
+      "create trigger placed after insert on orders for each row insert into outbox (id, k) values (new.n, 'a')",
+    );
+    await app.start();
+    await app.sql(AS_STATEMENT, 'insert into sums values (1)');
+    await app.accept(await app.failure('PIPELINE_LOG_DOUBT'));
+    await app.sql(AS_STATEMENT, 'insert into sums values (2)');
+    await app.insert(1);
+    await app.delivered(1);
+    await app.sql(AS_STATEMENT, 'insert into orders values (2)');
+    await app.insert(3);
+    expect((await app.failure('PIPELINE_LOG_DOUBT')).message).toContain(`${app.name}.orders`);
+    expect(app.ids).toEqual([1]);
+  });
+
+  test('a statement that has not advanced the standard counter does not stop it', async () => {
+    const columns = 'id int primary key, k text, payload text, seq bigint not null auto_increment unique';
+    await using app = await InitProject.create(await stock(kind), columns);
+    await app.sql('create table orders (n int)');
+    await app.start();
+    await app.sql('set session binlog_format = mixed', 'insert into orders values (1)');
+    await app.insert(1);
+    await app.delivered(1);
+  });
+
   test('an exchanged partition stops it only if rows came with it', async () => {
     await using app = await InitProject.create(await stock(kind));
     const exchange = 'alter table outbox exchange partition low with table other';
@@ -661,6 +690,48 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
     expect(app.ids).toEqual([1, 2]);
     await app.accept(error);
     await app.delivered(1, 2, 4);
+
+    await app.stop();
+    await app.sqlOn(replica, ...ignore(`${app.name}.outbox`));
+    await app.insert(5);
+    await replica.catchUp();
+    await app.sqlOn(replica, ...ignore(''));
+    await app.insert(6);
+    await app.start();
+    await app.failure('PIPELINE_LOG_DOUBT');
+    expect(app.ids).toEqual([1, 2, 4]);
+  });
+
+  test('the transactions that a standing filter leaves out are accepted once', async () => {
+    await using app = await movedToReplica();
+    await app.sql('create table notes (n int)');
+    await app.sqlOn(replica, ...ignore(`${app.name}.notes`));
+    await app.start();
+    await app.sql('insert into notes values (1)', row(2));
+    await app.accept(await app.failure('PIPELINE_LOG_DOUBT'));
+    await app.sql('insert into notes values (2)', row(3));
+    await app.delivered(1, 2, 3);
+    await app.stop();
+    await app.sqlOn(replica, ...ignore(''));
+  });
+
+  test('a filter that excludes the outbox of a writable server stops it, until the operator accepts that', async () => {
+    await using app = await movedToReplica();
+    await app.deliver(2);
+    const only = (pattern: string): string[] =>
+      ignore(kind === 'mysql' && pattern !== '' ? `'${pattern}'` : pattern).map((step) =>
+        step.replace('_ignore_', '_wild_do_'),
+      );
+    // The SQL store is still replicated.
+    await app.sqlOn(replica, 'set global read_only = OFF', ...only('strandline%.%'));
+    await app.start();
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(error.message).toContain('replicate_wild_do_table excludes the outbox');
+    await app.accept(error);
+    await app.sqlOn(replica, row(3));
+    await app.delivered(1, 2, 3);
+    await app.stop();
+    await app.sqlOn(replica, 'set global read_only = ON', ...only(''));
   });
 
   test('maintenance on it hides no row from the pipeline or the pruner', async () => {

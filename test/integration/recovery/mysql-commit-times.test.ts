@@ -1,8 +1,15 @@
 import type { OutboxEvent } from '@strandline/core';
 import { startMariadb, startReplica, withConnection } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { TestLog, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
-import { PermanentError, type Pipeline, type ReplayOptions } from 'strandline';
+import {
+  definePipeline,
+  memoryOffsets,
+  mysql,
+  PermanentError,
+  type Pipeline,
+  type ReplayOptions,
+} from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
 import { nextSecond, outboxDatabase, POSITION_KINDS } from '../shared/mysql-database.js';
@@ -107,6 +114,31 @@ test('only a server that does not log such a commit warns of it', async () => {
   await using current = await outboxDatabase('mariadb');
   expect((await inspect(before.url)).timeWarning).toContain('choose a time before it began');
   expect((await inspect(current.url)).timeWarning).toBeUndefined();
+});
+
+test('a replay from a time is incomplete on such a server, and one from a position is not', async () => {
+  await using old = await startMariadb({ version: '10.11' });
+  await using db = await outboxDatabase('mariadb', old.url);
+  const handled: OutboxEvent[] = [];
+  await using pipeline = definePipeline({
+    name: 'old',
+    source: mysql({ url: db.url, outbox: { table: 'outbox', id: 'id', key: 'key' } }),
+    offsets: memoryOffsets(),
+    log: new TestLog(),
+    handle: (event) => handled.push(event),
+  });
+  await pipeline.start();
+  await insert(db.pool, 'earlier');
+  const time = await nextSecond(db);
+  await insert(db.pool, 'later');
+  await waitUntil('both are handled', () => handled.length === 2);
+  const replay = async (from: ReplayOptions['from']): Promise<unknown> =>
+    (await pipeline.replay({ from, handler: () => undefined })).finished;
+  expect(await replay({ time })).toMatchObject({
+    complete: false,
+    omissions: [expect.stringContaining('choose a time before it began')],
+  });
+  expect(await replay({ position: handled[0]?.position ?? '' })).toMatchObject({ complete: true });
 });
 
 describe.each(bothKinds)('with a history on %s', (kind) => {

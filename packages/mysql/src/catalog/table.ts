@@ -47,6 +47,8 @@ export interface TableFacts {
   /** The columns of each unique index. */
   readonly uniqueKeys: readonly (readonly string[])[];
   readonly autoIncrement: boolean;
+  /** The auto-increment column is the standard outbox's `seq`, which is not the id, and which producers leave to the server. */
+  readonly hasStandardCounter?: boolean;
   readonly autoIncrementColumn?: string | undefined;
   /** The auto-increment column, if the server counts in steps of 1. Servers that take writes side by side use larger ones. */
   readonly counter?: string | undefined;
@@ -133,6 +135,7 @@ export async function describeTable(
         .map((column) => [column.name.toLowerCase(), column.collation ?? '']),
     ),
     autoIncrement: counter !== undefined,
+    hasStandardCounter: counter?.name === 'seq' && id !== 'seq',
     autoIncrementColumn: counter?.name,
     counter: counter !== undefined && (await countsByOne(sql)) ? counter.name : undefined,
     ignoresCase,

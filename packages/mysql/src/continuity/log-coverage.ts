@@ -1,7 +1,7 @@
 import { advise, givingUp, strandline, type LogDoubt } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { binlogOff, logsDatabase, readBinlogStatus } from '../catalog/binlog.js';
-import { excludingFilter } from '../catalog/replication-filters.js';
+import { excludingFilter, FILTERS } from '../catalog/replication-filters.js';
 import { HIDDEN_CHANNELS, readReplication } from '../catalog/replication.js';
 import { isPassingReader, READ_ONLY_VARIABLES, readVariables, type ServerFacts } from '../catalog/server.js';
 import { readService } from '../catalog/service.js';
@@ -16,6 +16,8 @@ export interface Coverage {
   /** The end of the log before the settings were read: the check is valid up to here. */
   readonly end: FilePosition;
   readonly isReplica: boolean;
+  /** The replication filters that are set, as text. */
+  readonly filters: string;
   /** The possible gaps that the check could not rule out. */
   readonly doubts: readonly LogDoubt[];
 }
@@ -109,13 +111,20 @@ export async function checkCoverage(
   return {
     end: status.at,
     isReplica: channels.length > 0 || mayHaveMore,
-    doubts: [...[...new Set(excluding)].map(filterDoubt), ...(mayHaveMore ? [HIDDEN_CHANNELS] : [])],
+    filters: channels
+      .flatMap((channel) => FILTERS.map((filter) => channel.get(filter) ?? ''))
+      .join(' ')
+      .trim(),
+    doubts: [
+      ...excluding.map((one) => filterDoubt(one, facts.server)),
+      ...(mayHaveMore ? [HIDDEN_CHANNELS] : []),
+    ],
   };
 }
 
-function filterDoubt(filter: string): LogDoubt {
+function filterDoubt(filter: string, server: string): LogDoubt {
   return {
-    name: `replication filter ${filter}`,
+    name: `replication filter ${filter} of ${server}`,
     problem: `The replication filter ${filter} excludes the outbox, so rows inserted on that channel's source are not in this log.`,
     remedy: 'If the application writes events there, connect to that server.',
   };

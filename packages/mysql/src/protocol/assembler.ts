@@ -68,7 +68,7 @@ export interface AssemblerOptions {
   /** Returns true if the dump has been paused to look up the table's types. It then passes the table map again. */
   defers?(map: TableMapEvent, at: FilePosition): boolean;
   /** The server left out a replicated transaction after this position. */
-  skipped(position: string): void;
+  skipped(position: string, at: FilePosition): void;
   readonly onDoubt: OnDoubt;
   /** Whether a position is at or before the one from which the dump continues. */
   isSettled(position: string): boolean;
@@ -225,8 +225,8 @@ export class Assembler {
     const gtid = this.#history === null ? '' : logged;
     const step = gtid === '' ? undefined : this.#options.sequences?.step(gtid);
     if (step === 'broken') throw purged(`it continues with ${gtid}`, this.#position());
-    if (step === 'skips') this.#options.skipped(this.#position());
     const at = this.#at();
+    if (step === 'skips') this.#options.skipped(this.#position(), at);
     const { proven } = this.#options.reading;
     const isProven = proven !== null && isSame(proven.group, { gtid, at });
     if (isProven) this.#skipping = false;
@@ -289,7 +289,7 @@ export class Assembler {
   #apply(statement: Statement, event: QueryEvent): void {
     switch (statement.kind) {
       case 'commit':
-        if (this.#endsPlaceholder(event)) this.#options.skipped(this.#position());
+        if (this.#endsPlaceholder(event)) this.#options.skipped(this.#position(), this.#open().at);
         this.#commit(event);
         return;
       case 'rollback':

@@ -16,6 +16,8 @@ export interface LiveLogOptions extends SourceTables {
   /** The position that `start` continues. */
   readonly resumes?: LogPosition;
   readonly isReplica?: boolean;
+  /** See `Coverage`. */
+  readonly filters?: string;
   /**
    * The point up to which the current columns include every change of the table. Needed if the log has no column names.
    */

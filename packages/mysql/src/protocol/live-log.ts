@@ -99,7 +99,7 @@ export class LiveLog {
   }
 
   #assemblerOf(reading: DumpPlan, outbox: SourceTracker, read: () => number): Assembler {
-    const { facts, pending, resumes, rollbacks, onDoubt } = this.#options;
+    const { facts, pending, resumes, rollbacks, onDoubt, filters = '' } = this.#options;
     return new Assembler(
       {
         flavour: facts.flavour,
@@ -108,9 +108,11 @@ export class LiveLog {
         resumesAt: resumes?.server === facts.server ? resumes.at : null,
         sequences: this.#sequences,
         onDoubt,
-        skipped: (position) => {
+        skipped: (position, { file, offset }) => {
           onDoubt({
-            name: `skipped transactions of ${facts.server}`,
+            name: `skipped transactions of ${facts.server} ${filters}`,
+            // A filter leaves out transactions for as long as it is set. Without one, each is a decision of its own.
+            order: filters === '' ? file.padStart(255) + String(offset).padStart(20) : undefined,
             problem: `This server filters or skips replicated transactions, as after ${position}, and they may have inserted outbox rows.`,
             remedy: 'Connect the pipeline to the primary.',
           });

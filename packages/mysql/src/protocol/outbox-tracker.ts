@@ -24,7 +24,7 @@ export interface LoggedStatement {
 
 interface Outbox extends Pick<
   TableFacts,
-  'schema' | 'name' | 'label' | 'writers' | 'ignoresCase' | 'autoIncrement'
+  'schema' | 'name' | 'label' | 'writers' | 'ignoresCase' | 'autoIncrement' | 'hasStandardCounter'
 > {
   /** Replaces the name, for the tables of `outboxes`. They are not followed through a rename. */
   readonly matched?: Pick<MatchedTables, 'has' | 'hasSchema'>;
@@ -128,31 +128,44 @@ export class OutboxTracker {
     // System tables cannot have triggers, and a trigger on the outbox cannot insert into it.
     const others = targets.filter((target) => target.schema !== 'mysql' && !this.isOutbox(target));
     if (writers.complete || (targets.length > 0 && others.length === 0)) return null;
-    if (this.#isSuspect(others, statement)) return changedByStatement(verb, 'hidden');
-    const names = others.map(({ schema, name }) => `${schema}.${name}`).join(', ');
-    onDoubt({
-      name: 'writes logged as statements',
-      problem: `The log has writes as statements, such as one to ${names}. They show no sign of an outbox insert, but this user cannot see triggers, views and routines.`,
-      remedy: `To have them checked, run: ${SEE_PROGRAMS}`,
-    });
+    // A function is logged only if it changed rows, and the call does not say where.
+    if (others.length === 0) return changedByStatement(verb, 'hidden');
+    const usesDatabase = others.some((one) => this.#isBeside(one)) || this.#mayUseDatabase(others, statement);
+    if (usesDatabase === false || (this.#table.hasStandardCounter === true && !statement.generatedId))
+      return null;
+    if (this.#isSuspect(others, statement, usesDatabase)) return changedByStatement(verb, 'hidden');
+    for (const target of others) {
+      // Another application's database is accepted as a whole.
+      const scope = this.#isBeside(target)
+        ? `${target.schema}.${target.name}`
+        : `the database ${target.schema}`;
+      onDoubt({
+        name: `statements on ${scope}`,
+        problem: `The log has writes to ${scope} as statements. They show no sign of an outbox insert, but this user cannot see triggers, views and routines.`,
+        remedy: `To have them checked, run: ${SEE_PROGRAMS}`,
+      });
+    }
     return null;
   }
 
+  #isBeside({ schema }: QualifiedName): boolean {
+    return this.#table.matched?.hasSchema(schema) ?? this.#isConfigured({ schema, name: this.#table.name });
+  }
+
   /** Judges a statement by the log alone, for a user from whom the catalog hides triggers. */
-  #isSuspect(targets: readonly QualifiedName[], statement: LoggedStatement): boolean {
-    const { name, autoIncrement, matched } = this.#table;
-    // A function is logged only if it changed rows, and the call does not say where.
-    if (targets.length === 0) return true;
-    const isBeside = targets.some(
-      ({ schema }) => matched?.hasSchema(schema) ?? this.#isConfigured({ schema, name }),
-    );
-    const usesDatabase = isBeside || this.#mayUseDatabase(targets, statement);
-    if (autoIncrement && statement.generatedId) return usesDatabase ?? true;
+  #isSuspect(
+    targets: readonly QualifiedName[],
+    statement: LoggedStatement,
+    usesDatabase: true | null,
+  ): boolean {
+    const { autoIncrement, hasStandardCounter = false } = this.#table;
+    // On MariaDB, every insert into another application's table with such a column would be a gap for the standard outbox.
+    if (autoIncrement && statement.generatedId) return usesDatabase ?? !hasStandardCounter;
     const source = sourceOf(statement.query, statement.schema);
     const isChecksum = source?.summarizes === true;
     // The server does not let a trigger write a table that its statement reads. A view could still copy rows back.
     if (source !== null && this.isOutbox(source.table) && (isChecksum || autoIncrement)) return false;
-    if (isBeside) return !autoIncrement;
+    if (targets.some((one) => this.#isBeside(one))) return !autoIncrement;
     // A checksum uses the database by reading it.
     return usesDatabase === true && !isChecksum;
   }

@@ -26,13 +26,15 @@ export class SourceTracker {
     this.#stopping = stopping;
     this.#warn = warn;
     this.#single = table && new OutboxTracker(table, flavour, warn);
+    const all = outboxes?.present ?? [];
     const several = outboxes && {
       schema: '',
       name: '',
       label: 'outboxes',
       writers: outboxes.shared.writers,
       ignoresCase: outboxes.ignoresCase,
-      autoIncrement: outboxes.present.length > 0 && outboxes.present.every((one) => one.table.autoIncrement),
+      autoIncrement: all.length > 0 && all.every((one) => one.table.autoIncrement),
+      hasStandardCounter: all.length > 0 && all.every((one) => one.table.hasStandardCounter === true),
       matched: outboxes,
     };
     this.#several = several && new OutboxTracker(several, flavour, warn);

@@ -48,8 +48,8 @@ async function startDump(
   sql: MysqlClient,
 ): Promise<ConnectedLog> {
   const continuity = await checkBeforeDump(live, sql, from);
-  const { facts, start, isReplica } = continuity;
-  const options = { ...live, facts, start, isReplica, resumes: from };
+  const { facts, start, isReplica, filters } = continuity;
+  const options = { ...live, facts, start, isReplica, filters, resumes: from };
   const known = former?.continuity.facts.server === facts.server ? former.layouts : null;
   const [single] = live.config.metadata === 'minimal' ? tablesOf(live, live.config) : [];
   const layouts =

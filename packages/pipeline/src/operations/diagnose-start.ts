@@ -1,4 +1,5 @@
 import {
+  databaseOf,
   failWith,
   findingsOf,
   remedyOf,
@@ -25,6 +26,7 @@ import {
   isNew,
   listsOf,
   LogDoubts,
+  NO_COMPARISON,
   OnGap,
   Origin,
   planLost,
@@ -80,7 +82,7 @@ export async function diagnoseSource(
   const prunes = config.prune !== undefined;
   const readsTable = config.history !== undefined || prunes;
   const found = await source.diagnose({ ...request, ...resumption, repairsGaps, readsTable, prunes });
-  const findings = await withDoubts(found, doubts, config);
+  const findings = [...(await withDoubts(found, doubts, config)), ...(await diagnoseFailover(config))];
   return config.environment !== undefined && saved === null ? findings.map(withSetupFirst) : findings;
 }
 
@@ -119,6 +121,20 @@ async function withDoubts(
     null,
   );
   return [...judged, ...others];
+}
+
+async function diagnoseFailover(config: PipelineConfig): Promise<readonly Finding[]> {
+  if (listsOf(config) !== undefined || config.deadLetters === undefined || !databaseOf(config.source))
+    return [];
+  const doubts = new LogDoubts(config);
+  doubts.note(NO_COMPARISON);
+  const checks = (await doubts.load()).map((doubt) => ({
+    /** Appears if the pipeline has no outbox table or no history, and nobody has accepted that a failover is not checked. */
+    check: 'pipeline-failover-check',
+    why: 'After a failover, the pipeline stops unless the new server guarantees that its log continues.',
+    judge: () => warn(doubt.problem, doubts.errorOf(doubt)),
+  }));
+  return findingsOf(checks, null);
 }
 
 /** The checks that a start makes of the offset store and the SQL store. */

@@ -3,6 +3,7 @@ import { loadProgress, type PipelineConfig } from '@strandline/delivery';
 import {
   DoubtError,
   listsOf,
+  NO_COMPARISON,
   OnGap,
   readUnreadIds,
   verdictOf,
@@ -28,6 +29,7 @@ export async function findStartDoubts(
     if (error instanceof DoubtError) doubts.note(error.doubt);
   };
   await new OnGap(config, signal, log).checkIfNew().catch(noteStop);
+  if (listsOf(config) === undefined && config.source.recovery !== undefined) doubts.note(NO_COMPARISON);
   if (databaseOf(config.source) === undefined) return;
   const look = async (): Promise<void> => {
     const { offset } = await loadProgress(config);

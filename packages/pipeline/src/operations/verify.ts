@@ -100,7 +100,7 @@ export class VerifyOperations {
       const accepted = accept ? doubts.found : [];
       if ((accepted.length === 0 && !isAnswered) || !(error instanceof StrandlineError) || error.transient)
         throw error;
-      if (accept) await this.#accept(doubts, await doubts.load());
+      if (accept) await this.#accept(doubts, await doubts.load(), true);
       return uncomparedReport(problemOf(error), accepted);
     });
     if (compared.uncompared !== undefined) return compared;
@@ -112,9 +112,9 @@ export class VerifyOperations {
     return withReuses(advised, await openReuses(this.#config), this.#context.name);
   }
 
-  async #accept(doubts: LogDoubts, open: readonly LogDoubt[]): Promise<void> {
+  async #accept(doubts: LogDoubts, open: readonly LogDoubt[], isLasting = false): Promise<void> {
     if (open.length > 0) await this.#context.identity.check();
-    for (const doubt of open) await doubts.accept(doubt);
+    for (const doubt of open) await doubts.accept(doubt, isLasting);
   }
 
   #compare(

@@ -38,7 +38,7 @@ export class LogDoubts {
   readonly #pipeline: string;
   readonly #lists: IdListStore | undefined;
   readonly #found = new Map<string, LogDoubt>();
-  #accepted: ReadonlySet<string> = new Set();
+  #ledger: Ledger | null = null;
 
   constructor({ name, deadLetters }: Pick<PipelineConfig, 'name' | 'deadLetters'>) {
     this.#pipeline = name;
@@ -61,7 +61,8 @@ export class LogDoubts {
 
   /** For a command, which reads on and reports the doubt. */
   readonly note: OnDoubt = (doubt) => {
-    this.#found.set(idOf(doubt.name, doubt.occurrence), doubt);
+    const id = idOf(doubt.name, doubt.occurrence);
+    if ((doubt.order ?? '') >= (this.#found.get(id)?.order ?? '')) this.#found.set(id, doubt);
   };
 
   /** For the owner. The acceptance may not have been loaded yet, so the caller asks `refuse` before it gives up. */
@@ -69,8 +70,11 @@ export class LogDoubts {
     if (!this.isAccepted(doubt)) throw this.errorOf(doubt);
   };
 
-  isAccepted({ name, occurrence }: LogDoubt): boolean {
-    return this.#accepted.has(idOf(name)) || this.#accepted.has(idOf(name, occurrence));
+  isAccepted({ name, occurrence, order = '' }: LogDoubt): boolean {
+    return [idOf(name), idOf(name, occurrence)].some((id) => {
+      const note = this.#ledger?.get(ACCEPTED, id) ?? null;
+      return note !== null && note >= order;
+    });
   }
 
   /** Throws unless the SQL store has an acceptance. */
@@ -89,17 +93,19 @@ export class LogDoubts {
   }
 
   learn(ledger: Ledger): void {
-    this.#accepted = new Set(ledger.ids(ACCEPTED));
+    this.#ledger = ledger;
   }
 
-  /** An operator's acceptance. */
-  accept(doubt: LogDoubt): Promise<void> {
-    return this.#store(idOf(doubt.name), doubt);
-  }
-
-  /** The table has shown that this occurrence added no row. */
-  settle(doubt: LogDoubt): Promise<void> {
-    return this.#store(idOf(doubt.name, doubt.occurrence), doubt);
+  /**
+   * Stores an operator's acceptance, or the table's proof that an occurrence has added no row.
+   *
+   * @param isLasting the table cannot be compared either, so the acceptance covers later occurrences too
+   */
+  async accept({ name, occurrence, order, problem }: LogDoubt, isLasting = false): Promise<void> {
+    await this.#lists?.prepare();
+    const ledger = await Ledger.read(this.#lists, this.#pipeline);
+    await ledger.set(ACCEPTED, order ?? problem, idOf(name, isLasting ? '' : occurrence));
+    this.learn(ledger);
   }
 
   errorOf(doubt: LogDoubt): DoubtError {
@@ -108,13 +114,6 @@ export class LogDoubts {
       ? advise`To continue with this doubt, run ${command} once.`
       : advise`To continue with this doubt, give the pipeline a SQL store with deadLetters, and run ${command} once.`;
     return new DoubtError(doubt, givingUp(steps, 'any events that the log lacks for this reason'));
-  }
-
-  async #store(id: string, { problem }: LogDoubt): Promise<void> {
-    await this.#lists?.prepare();
-    const ledger = await Ledger.read(this.#lists, this.#pipeline);
-    await ledger.set(ACCEPTED, problem, id);
-    this.learn(ledger);
   }
 }
 

@@ -111,7 +111,7 @@ export type LoneDoubt = 'reused ids' | 'lost store' | `lost commits of epoch ${s
 export const isLoneDoubt = (name: string): boolean =>
   /^(?:reused ids$|lost store$|lost commits of epoch )/.test(name);
 
-/** By a hash of its name, the text of a doubt about the log. See `coverage/log-doubts.ts`. `verify --accept` and the owner, 0.8.0. */
+/** By a hash of its name, the `order` of a doubt about the log, or else its text. See `coverage/log-doubts.ts`. `verify --accept` and the owner, 0.8.0. */
 export const ACCEPTED = kind('accepted:', { note: TEXT });
 
 const expiredKeys = z.object({

@@ -1,6 +1,8 @@
 import {
   advise,
+  givingUp,
   identityKey,
+  needsStore,
   strandline,
   StrandlineError,
   UNCHECKED_SERVERS,
@@ -41,6 +43,13 @@ import { chooseGapRemedy } from './gap-remedy.js';
 /** The most consecutive attempts to repair a gap that changes during each attempt. */
 const ATTEMPTS = 3;
 
+/** The doubt of a pipeline whose source has no outbox table, or whose store keeps no history. */
+export const NO_COMPARISON: LogDoubt = {
+  name: 'no comparison',
+  problem: "Without an outbox table and a history, a new server's log cannot be checked for omitted events.",
+  remedy: '',
+};
+
 class NoGap extends Error {
   override readonly message = 'A second reader finds no gap in the log.';
 }
@@ -71,7 +80,10 @@ export class OnGap {
 
   /** Whether the server has changed, and `check` has not passed for it yet. */
   async mustCheck(progress: SavedProgress): Promise<boolean> {
-    if (!(await this.#isUnproven(progress))) return false;
+    // Without a comparison, setting the offset confirms the new server, so the checkpoint's server does not count.
+    const saved = listsOf(this.#config) === undefined ? { ...progress, owner: null } : progress;
+    if (!needsStore(this.#config.source.given) || !(await isUnproven(await this.#recovery(), saved)))
+      return false;
     return (await this.#subjectOf(progress)) !== this.#checked;
   }
 
@@ -83,11 +95,15 @@ export class OnGap {
    * A log that cannot be checked is not read. The error is transient if its cause can pass, and otherwise a `DoubtError`.
    */
   async check(): Promise<void> {
-    const subject = await this.#subjectOf(await loadProgress(this.#config));
-    const refutation = await this.#withContext((context) =>
-      withRepairLock(context, () => refuteLog(context, 'start')),
-    ).catch((cause: unknown) => this.#unlessAccepted(cause));
-    if (refutation !== null) throw refutation;
+    const progress = await loadProgress(this.#config);
+    const subject = await this.#subjectOf(progress);
+    if (listsOf(this.#config) === undefined) await new LogDoubts(this.#config).refuse(uncompared(progress));
+    else {
+      const refutation = await this.#withContext((context) =>
+        withRepairLock(context, () => refuteLog(context, 'start')),
+      ).catch((cause: unknown) => this.#unlessAccepted(cause));
+      if (refutation !== null) throw refutation;
+    }
     this.#checked = subject;
   }
 
@@ -133,7 +149,8 @@ export class OnGap {
     if ((await this.#kindOf(error)) !== 'lost') return false;
     const { onGap, source, name: pipeline } = this.#config;
     if (onGap === 'repair' || error.code === 'PIPELINE_LOG_INCOMPLETE') return onGap === 'repair';
-    if (!(await this.#isUnproven(await loadProgress(this.#config)))) return false;
+    if (listsOf(this.#config) === undefined) return false;
+    if (!(await isUnproven(await this.#recovery(), await loadProgress(this.#config)))) return false;
     return (await source.inspect({ pipeline, signal: this.#signal, log: this.#log })).earliest !== null;
   }
 
@@ -220,10 +237,6 @@ export class OnGap {
   async #chooseRemedy(error: StrandlineError): Promise<void> {
     // The choice needs only the stores, so it is made even if the source does not answer.
     await chooseGapRemedy(this.#config, error, await this.#kindOf(error).catch(() => null));
-  }
-
-  async #isUnproven(progress: SavedProgress): Promise<boolean> {
-    return listsOf(this.#config) !== undefined && isUnproven(await this.#recovery(), progress);
   }
 
   async #subjectOf({ offset }: SavedProgress): Promise<string> {
@@ -345,6 +358,19 @@ function uncheckedServer(cause: StrandlineError, server: string): LogDoubt {
       cause.code === 'VERIFY_UNAVAILABLE'
         ? advise`Once the pipeline runs again, ${strandline('verify')} lists any missed rows.`
         : cause,
+  };
+}
+
+/** A user's own store may be unable to keep an acceptance. */
+function uncompared({ offset }: SavedProgress): LogDoubt {
+  const command = strandline('offsets', 'set', offset?.watermark ?? 'now');
+  return {
+    ...NO_COMPARISON,
+    problem: `The server has changed. ${NO_COMPARISON.problem}`,
+    remedy: givingUp(
+      advise`To continue on this server only, run ${command}.`,
+      'any events that its log omits',
+    ),
   };
 }
 

@@ -34,10 +34,6 @@ export const MYSQL_OPERATIONS: Catalog<MysqlCluster> = {
       'insert into report select * from outbox',
       'drop table report',
     ),
-    'statement-heartbeat': statements(
-      ['create database if not exists ops', 'create table if not exists ops.heartbeat (id int primary key)'],
-      asStatement('replace into ops.heartbeat values (1)'),
-    ),
     'switch-log': statements('flush binary logs', 'analyze table outbox'),
   },
   disruptive: {
@@ -62,6 +58,14 @@ export const MYSQL_OPERATIONS: Catalog<MysqlCluster> = {
     'statement-beside-outbox': {
       ...statements(asStatement('replace into orders values (1)')),
       stops: ['MYSQL_STATEMENT'],
+    },
+    // MariaDB does not log which databases a statement has used.
+    'statement-heartbeat': {
+      ...statements(
+        ['create database ops', 'create table ops.heartbeat (id int primary key)'],
+        asStatement('replace into ops.heartbeat values (1)'),
+      ),
+      stops: ['PIPELINE_LOG_DOUBT'],
     },
     purge: {
       ...statements(

@@ -6,6 +6,8 @@ export interface LogDoubt {
   readonly name: string;
   /** Set for a single change that may have added rows to the table without logging them. A comparison with the table settles it. */
   readonly occurrence?: string;
+  /** Set if a later doubt of this name is another one. Sorts as text. An acceptance then covers only those up to the latest that was found. */
+  readonly order?: string | undefined;
   readonly problem: string;
   /** How to remove the cause; empty if that is impossible. */
   readonly remedy: RemedyLike;
