@@ -72,7 +72,7 @@ function whyUnproven(
  */
 export async function leftBehind(
   pruner: Pick<OutboxPruner, 'relationOf'>,
-  registry: Pick<PipelineRegistry, 'pastServers' | 'knowsAllServers'>,
+  registry: Pick<PipelineRegistry, 'pastServers' | 'mayLackServers'>,
   found: readonly KnownPipeline[],
   pipeline: string,
 ): Promise<readonly string[]> {
@@ -83,8 +83,8 @@ export async function leftBehind(
   );
   const past = namesakes.length === 0 ? [] : await registry.pastServers(pipeline);
   const former = past.filter((server) => !isSameLog(server, here, 'same'));
-  // The outbox has moved, and any of them may be on a server of which this pipeline has no record.
-  if (former.length > 0 && !(await registry.knowsAllServers(pipeline)))
+  // The outbox may have moved, and any of them may be on a server of which this pipeline has no record.
+  if (namesakes.length > 0 && (await registry.mayLackServers(pipeline, former.length > 0)))
     return namesakes.map((one) => one.pipeline);
   const left: string[] = [];
   for (const { pipeline: name, identity } of former.length === 0 ? [] : namesakes) {

@@ -89,11 +89,16 @@ export class PipelineRegistry {
     return [...servers, ...(await this.#pastIdentities(pipeline))];
   }
 
-  /** Whether `pastServers` has all of them, because the pipeline has had a history since its first start. */
-  async knowsAllServers(pipeline: string): Promise<boolean> {
-    const { history, lists } = this.#stores;
-    if (((await history?.state(pipeline)) ?? null) === null) return false;
-    return (await HistoryNotes.read(lists, pipeline)).origin !== undefined;
+  /**
+   * Whether `pastServers` may lack one. Without a history, only the last move of the offset is remembered, and it can hide an earlier one.
+   *
+   * @param hasMoved `pastServers` has another server than the present one
+   */
+  async mayLackServers(pipeline: string, hasMoved: boolean): Promise<boolean> {
+    const { history, lists, offsets } = this.#stores;
+    if (((await history?.state(pipeline)) ?? null) === null)
+      return hasMoved || (await offsets.replaced(pipeline)) !== null;
+    return hasMoved && (await HistoryNotes.read(lists, pipeline)).origin === undefined;
   }
 
   /** The description that a pipeline has recorded of its tables and keys. Null if there is none, or this user cannot read it. */

@@ -77,7 +77,7 @@ test('after a move, only the readers of this table on the former cluster are lef
   const left = (knowsAll: boolean): Promise<readonly string[]> => {
     const register = {
       pastServers: () => Promise.resolve([OLD, HERE]),
-      knowsAllServers: () => Promise.resolve(knowsAll),
+      mayLackServers: (_: string, hasMoved: boolean) => Promise.resolve(hasMoved && !knowsAll),
     };
     return leftBehind({ relationOf }, register, found, 'mails');
   };
