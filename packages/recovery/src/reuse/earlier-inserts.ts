@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import {
   identityKey,
+  UNDELIVERABLE_CHECKSUM,
   type HistoryEntry,
   type HistorySpan,
   type IdListStore,
@@ -64,7 +65,9 @@ export async function earlierInserts(
     storedInserts(records, events),
   ]);
   const expired = recorded.size < ids.size && (await new ExpiredIds(lists, pipeline).read());
-  const rows = events.flatMap((event) => (isFromTable(event) && recorded.has(event.id) ? event.id : []));
+  const rows = events.flatMap((event) =>
+    isFromTable(event) && (recorded.has(event.id) || stored.has(nameOf(event))) ? event.id : [],
+  );
   const accepted = rows.length === 0 ? undefined : await history.store.accepted(pipeline, rows);
   const found = new Map<string, Insert[]>();
   for (const event of events) {
@@ -88,14 +91,31 @@ export async function earlierInserts(
     ];
     const time = stamp?.committedAt ?? expiredBefore(records);
     const isRemembered = (expiredChecksum ?? null) !== null || spans?.length === 0;
-    if (isRemembered && !kept.some((one) => one.stamp?.committedAt === time))
+    // Of an undeliverable row, `kept` also has the type.
+    const isKept = kept.some(
+      (one) =>
+        one.stamp?.committedAt === time ||
+        (one.checksum === UNDELIVERABLE_CHECKSUM && one.checksum === expiredChecksum),
+    );
+    if (isRemembered && !isKept)
       inserts.unshift({ ...insertBefore(time), stamp, checksum: expiredChecksum ?? null });
     const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
-    if (inserts.length === 0 && !recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true)
-      inserts.push({ ...insertBefore(Date.parse(forgotten.until)), isGone: true });
+    if (!recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true) {
+      const [until, [first]] = [Date.parse(forgotten.until), inserts];
+      // The history forgets an id only when its row is gone.
+      if (first === undefined || (kept.length === 1 && first.reuse === undefined && timeOf(first) <= until))
+        inserts[0] = { ...(first ?? insertBefore(until)), isGone: true };
+    }
     const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
     const vouched =
-      isFromTable(event) && vouchedInsert(event, inserts, readBefore, accepted?.get(id), records.notes);
+      isFromTable(event) &&
+      vouchedInsert(
+        event,
+        inserts,
+        readBefore,
+        accepted?.get(id),
+        recorded.has(id) && wasCompared(event, records.notes),
+      );
     if (vouched)
       inserts.push({ ...insertOf(entryOf(event, false), null), reuse: vouched.reuse, by: vouched.by });
     found.set(nameOf(event), inserts);
@@ -104,21 +124,24 @@ export async function earlierInserts(
 }
 
 /**
- * Whether only a time is known of the insert, and the event's position shows that it is another one: no span has had that position.
- * The event may still have come from the table, from another server, or in a span that has expired, unless it is later than that time.
+ * Whether only a time is known of the insert, and the event's position shows that it is another one, because no span has had it. The
+ * event could still have come in a start snapshot, from another server, or in a span that has expired, which must be ruled out.
  */
 export function isOtherThanForgotten(records: Records, event: OutboxEvent, insert: Insert): boolean {
-  const [{ stream }, { position }, spans] = [records, event, records.spans()];
-  if (insert.isGone !== true || insert.checksum !== null || !isLogPosition(position)) return false;
+  const [{ stream, notes }, { position }, spans] = [records, event, records.spans()];
+  if (insert.checksum !== null || insert.stamp !== undefined || !isLogPosition(position)) return false;
   const compare: Compare = (a, b) => stream.compare(a, b);
   const here = spans.filter(({ identity }) => isSameServer(identity, stream.identity));
-  const wasRead = logSpans(here.map(beforeExpiry), compare).some(
-    ({ after, through }) => compare(after, position) < 0 && compare(position, through) <= 0,
+  const reaching = logSpans(here.map(beforeExpiry), compare).filter(
+    ({ through }) => compare(position, through) <= 0,
   );
+  if (here.length === 0 || reaching.some(({ after }) => compare(after, position) < 0)) return false;
+  // Expiry keeps the furthest span.
+  const isAhead = reaching.length === 0 && notes.origin !== undefined && isLogPosition(notes.origin);
   const hasAllSpans = spans.every(
     (span, index) => span.id === index + 1 && here.includes(span) && (isLogSpan(span) || !hasExpired(span)),
   );
-  return !wasRead && (hasAllSpans || (here.length > 0 && timeOf(event) > timeOf(insert)));
+  return isAhead || hasAllSpans || timeOf(event) > timeOf(insert);
 }
 
 /** A time by which the events of all expired entries had committed. */
@@ -169,20 +192,23 @@ function isReadAgain(
   return was.kind === 'snapshot' && is.kind === 'snapshot' && isUnfinished && entry.key === row.key;
 }
 
+/** Whether the row's repair has found it to fit the history. It may have been updated since. */
+function wasCompared({ position }: OutboxEvent, notes: HistoryNotes): boolean {
+  const place = decodePosition(position);
+  return place.kind === 'repair' && notes.all.get(GAP, place.plan)?.hasNoReuse === true;
+}
+
 /** The insert that a row is even if the two differ: it is read again, or an operator has accepted it as reformatted or changed. */
 function vouchedInsert(
   row: OutboxEvent,
   inserts: readonly Insert[],
   readBefore: RecordedEntry | undefined,
   accepted: number | null | undefined,
-  notes: HistoryNotes,
+  hasFitted: boolean,
 ): Insert | undefined {
-  const place = decodePosition(row.position);
-  // The row may have been updated since its repair has compared it.
-  const wasCompared = place.kind === 'repair' && notes.all.get(GAP, place.plan)?.hasNoReuse === true;
   return inserts.findLast(
     ({ transaction, checksum, isGone }) =>
-      (wasCompared && isGone !== true) ||
+      (hasFitted && isGone !== true) ||
       (readBefore !== undefined && isSameRecord(readBefore.transaction, transaction)) ||
       accepted === changedChecksumOf(row) ||
       (checksum !== null && accepted === pairOf(checksum, row)),

@@ -2,7 +2,7 @@ import { UNDELIVERABLE_CHECKSUM } from '@strandline/core';
 import { deadLetterPages, type PipelineConfig } from '@strandline/delivery';
 import { entryOf } from '../history/entries.js';
 import { listsOf } from '../history/notes.js';
-import type { SeenIds } from '../history/seen-ids.js';
+import { ExpiredIds, tableOfId, type SeenIds } from '../history/seen-ids.js';
 import { PagedList } from '../ledger/ledger.js';
 import { INSERTS } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
@@ -33,12 +33,18 @@ export async function recordLetters(
         events.map(({ id }) => id),
       );
       const stored = await storedInserts({ lists, pipeline }, events);
-      for (const { id, event } of letters) {
-        seen.cover(event.table, integerOf(event.id) ?? -Infinity);
-        const letter =
-          recorded.has(event.id) || stored.has(nameOf(event)) ? null : await client.show(pipeline, id);
+      const expired = await new ExpiredIds(lists, pipeline).read();
+      for (const { id, event, reason } of letters) {
+        const [number, record] = [integerOf(event.id) ?? NaN, recorded.get(event.id)];
+        seen.cover(event.table, number);
+        const hasExpired =
+          record !== undefined ||
+          expired.get(tableOfId(event.id, { table: event.table }))?.runs.has(number) === true;
+        // The record of an expired, undeliverable row may fit any other row.
+        const isKnown = (record?.spans.length ?? 0) > 0 || (hasExpired && reason !== 'undeliverable');
+        const letter = isKnown || stored.has(nameOf(event)) ? null : await client.show(pipeline, id);
         if (letter === null) continue;
-        const unread = letter.reason === 'undeliverable' && { checksum: UNDELIVERABLE_CHECKSUM };
+        const unread = reason === 'undeliverable' && { checksum: UNDELIVERABLE_CHECKSUM };
         const inserts = [insertOf({ ...entryOf(letter.event, true), ...unread }, null)];
         await new PagedList(lists, pipeline, INSERTS, nameOf(event)).replacePage(0, [inserts]);
         stored.set(nameOf(event), inserts);

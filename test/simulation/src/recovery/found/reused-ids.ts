@@ -80,6 +80,14 @@ export const reusedIds: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'an id came again whose unsettled entry had expired',
+    scenario: recoveryScenarioOf(5101910),
+  },
+  {
+    name: 'a repair took a new row for the deleted one of a dead letter without a key',
+    scenario: recoveryScenarioOf(5101942),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
