@@ -208,3 +208,36 @@ test('a replay of the binlog leaves out a moved row, and does not take a new one
   await expect(shop.replayedKeys(position)).rejects.toMatchObject({ code: 'REPLAY_FAILED' });
   expect(shop.keys.slice(-2)).toEqual(['1', reused(1)]);
 });
+
+test('a row with a UUID that a poller moves to another partition stops the pipeline', async () => {
+  await using shop = await Shop.create('postgres');
+  const { stage } = shop;
+  await stage.sql(`drop table outbox;
+    create table outbox (id uuid default gen_random_uuid(), key text, payload text, published boolean default false)
+      partition by list (published);
+    create table waiting partition of outbox for values in (false);
+    create table done partition of outbox for values in (true)`);
+  const insert = (n: number): string => `insert into outbox (key, payload) values ('k', '${String(n)}')`;
+  const move = (n: number): string => `update outbox set published = true where payload = '${String(n)}'`;
+  const stop = { code: 'HISTORY_IDS_REUSED' };
+  const first = await shop.start();
+  await stage.sql(insert(1));
+  await stage.sql(insert(2));
+  await shop.untilCalls(2);
+  await stage.sql(move(1));
+  await expect(first.finished).rejects.toMatchObject(stop);
+  await stage.define().verify({ acceptReused: 'moved' });
+
+  const second = await shop.start();
+  await stage.sql(`${insert(3)}; ${insert(4)}; ${move(3)}`);
+  await expect(second.finished).rejects.toMatchObject(stop);
+  expect(shop.keys).toHaveLength(4);
+
+  // The answer does not cover a later move of another row.
+  await stage.define().verify({ acceptReused: 'new' });
+  const third = await shop.start();
+  await shop.untilCalls(5);
+  await stage.sql(move(4));
+  await expect(third.finished).rejects.toMatchObject(stop);
+  expect([shop.keys.length, new Set(shop.keys).size]).toEqual([5, 5]);
+});

@@ -41,6 +41,7 @@ const WRITES = 16;
 
 /** An event whose id may have been used. */
 interface Suspect {
+  /** Infinity if the id is no integer, as is `highest`. */
   readonly id: IntegerId;
   /** The session has read the id before. */
   readonly wasRead: boolean;
@@ -81,6 +82,8 @@ export class ReuseCheck implements IdCheck {
   #suspects: Map<OutboxEvent, Suspect> | null = null;
   /** Whether an id may have been used although nothing shows it. It is found out at the first look-up. */
   #mayHaveForgotten: boolean | undefined;
+  /** The latest transaction's ids that are no integers. It can move a row that it has inserted. */
+  #transaction = { id: '', ids: new Set<string>() };
 
   constructor(parts: ReuseCheckParts) {
     const { notes, stream, config } = parts;
@@ -94,9 +97,15 @@ export class ReuseCheck implements IdCheck {
     const { seen, isChecked } = this.#parts;
     this.#batch = events;
     this.#suspects = null;
+    let mayMove: boolean | undefined;
     for (const event of events) {
       const id = integerOf(event.id);
-      if (id === null || isChecked?.(event) === true) continue;
+      if (id === null && (!(mayMove ??= this.#rowsMayMove) || isFromTable(event))) continue;
+      if (isChecked?.(event) === true) continue;
+      if (id === null) {
+        (this.#suspects ??= new Map()).set(event, this.#unordered(event));
+        continue;
+      }
       const answer = seen.add(event.table, id);
       if (answer === 'new') continue;
       const suspect = { id, wasRead: answer === 'again', highest: seen.highest(event.table) };
@@ -162,12 +171,24 @@ export class ReuseCheck implements IdCheck {
     const ahead = new Map<string, IdRuns>();
     return ({ id: text, table, position }) => {
       const id = integerOf(text);
-      if (id === null) return true;
+      if (id === null) return !this.#rowsMayMove;
       if (!ahead.has(table)) ahead.set(table, new IdRuns());
       if (!this.#parts.seen.mayHave(table, id)) return ahead.get(table)?.add(id) === true;
       const waiting = this.#batch.find((one) => one.id === text && one.position === position);
       return waiting !== undefined && this.#suspects?.has(waiting) !== true;
     };
+  }
+
+  /** An id that is no integer comes again only when its row moves. No bound shows that it is new, so each one is looked up then. */
+  get #rowsMayMove(): boolean {
+    return this.#parts.stream.identity['rowsMayMove'] !== undefined;
+  }
+
+  #unordered({ id, transaction }: OutboxEvent): Suspect {
+    if (this.#transaction.id !== transaction.id) this.#transaction = { id: transaction.id, ids: new Set() };
+    const wasRead = this.#transaction.ids.has(id);
+    this.#transaction.ids.add(id);
+    return { id: Infinity, wasRead, highest: Infinity };
   }
 
   /** The event's insert, which is `own` or a changed copy unless it is among the earlier ones. Otherwise the stop. */
@@ -252,7 +273,7 @@ export class ReuseCheck implements IdCheck {
 
   readonly #isUnresolved = (event: OutboxEvent): boolean => {
     const upTo = this.#reusedUpTo.get(event.table);
-    return upTo !== undefined && (integerOf(event.id) ?? NaN) <= upTo && !this.#resolved.has(event);
+    return upTo !== undefined && (integerOf(event.id) ?? Infinity) <= upTo && !this.#resolved.has(event);
   };
 
   /** Gives events that were checked earlier their `reuse`, and returns those that are moved rows. */
@@ -279,7 +300,7 @@ type Stop = Exclude<IdVerdict, 'moved'>;
 /** Ids commit out of order, so one below that of the stop is covered too, if it had committed when the operator answered. */
 function coversAsNew({ id: first, upTo, answer }: Reuse, event: OutboxEvent, id: IntegerId): boolean {
   if (answer?.is !== 'new' || id > (integerOf(upTo ?? '') ?? Infinity)) return false;
-  return id >= (integerOf(first) ?? Infinity) || timeOf(event) <= answer.at;
+  return id >= (integerOf(first) ?? NaN) || timeOf(event) <= answer.at;
 }
 
 function coversAsMoved(
