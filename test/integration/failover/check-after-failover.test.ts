@@ -5,7 +5,7 @@ import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } f
 import { afterEach, expect, test, vi } from 'vitest';
 import { withoutHistory } from '../shared/history-stage.js';
 import { Cluster } from '../shared/postgres-cluster.js';
-import { Deployment, row, run } from '../shared/postgres-deployment.js';
+import { Deployment, row, run, unstreamed } from '../shared/postgres-deployment.js';
 import { range } from '../shared/verify-project.js';
 
 const SERIAL = `create table outbox (id serial primary key, key text, payload text) partition by list (id);
@@ -43,11 +43,7 @@ class Site extends Deployment {
 
   /** The slot will never send these rows, and no signal of the server says so. */
   async omit(...ids: number[]): Promise<void> {
-    await this.sql(
-      'create table attached (like outbox)',
-      ...ids.map((id) => row(id).replace('outbox', 'attached')),
-      `alter table outbox attach partition attached for values in (${ids.join()})`,
-    );
+    await this.sql(unstreamed(...ids.map(row)));
   }
 
   async promote(): Promise<void> {

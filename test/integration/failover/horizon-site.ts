@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE } from '@strandline/recovery';
 import { setNextTransactionId, type PostgresServer } from '@strandline/servers';
 import { waitUntil } from '@strandline/test-kit';
-import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline } from 'strandline';
+import { deadLetters, definePipeline, memoryOffsets, postgres, type Pipeline, type Source } from 'strandline';
 import { expect } from 'vitest';
 import { compareBothWays, type Outcome } from '../../kit/src/both-ways.js';
 import { Cluster } from '../shared/postgres-cluster.js';
@@ -19,6 +19,15 @@ export type Ids = keyof typeof COLUMNS;
 interface Checked {
   readonly reason?: string;
   readonly rows?: number;
+}
+
+/** An attached partition is how these tests give the table old rows. The comparison must notice them without the source's doubt. */
+function withoutDoubts(source: Source): Source {
+  return {
+    ...source,
+    open: (request) => source.open({ ...request, onDoubt: undefined }),
+    reader: (request) => source.reader({ ...request, onDoubt: undefined }),
+  };
 }
 
 /** A server that the sites of a suite use one after another. */
@@ -102,7 +111,7 @@ export class Site extends Deployment {
   override define(): Pipeline {
     return definePipeline({
       name: this.name,
-      source: postgres(this.options),
+      source: withoutDoubts(postgres(this.options)),
       offsets: memoryOffsets({ storage: this.storage }),
       deadLetters: deadLetters({ postgres: { url: this.admin } }),
       commitInterval: 10,

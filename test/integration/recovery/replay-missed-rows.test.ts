@@ -5,6 +5,7 @@ import type { ReplayOptions, ReplaySummary } from 'strandline';
 import { afterAll, expect, test } from 'vitest';
 import { InitProject } from '../shared/mysql-init-project.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
+import { unstreamed } from '../shared/postgres-deployment.js';
 import { insertOf, SERIAL_IDS, VerifyProject } from '../shared/verify-project.js';
 
 const servers = new OwnMysqlServers();
@@ -14,11 +15,7 @@ afterAll(() => servers[Symbol.asyncDispose]());
 async function insertUnlogged(app: VerifyProject, id: number, key: string): Promise<void> {
   await using session = await app.session();
   for (const statement of app.isPostgres
-    ? [
-        'create table attached (like outbox)',
-        insertOf([id], key).replace('outbox', 'attached'),
-        `alter table outbox attach partition attached for values in (${String(id)})`,
-      ]
+    ? [unstreamed(insertOf([id], key))]
     : ['set sql_log_bin = 0', insertOf([id], key)])
     await session.query(statement);
 }

@@ -26,6 +26,16 @@ export const MAPPING = { table: 'outbox', id: 'id', key: 'key', payload: 'payloa
 
 export const row = (id: number): string => `insert into outbox values (${String(id)}, 'k', 'p${String(id)}')`;
 
+/**
+ * One transaction whose inserts into the outbox are in the table but not in the stream, and of which nothing tells. They must go to
+ * the partition `rest`, which does not count as one meanwhile.
+ */
+export function unstreamed(...inserts: string[]): string {
+  const mark = (is: boolean): string =>
+    `update pg_class set relispartition = ${String(is)} where oid = 'rest'::regclass`;
+  return [mark(false), ...inserts.map((insert) => insert.replace('outbox', 'rest')), mark(true)].join('; ');
+}
+
 /** A connection that stays open, for a transaction that spans other steps. */
 export async function connect(url: string): Promise<pg.Client & AsyncDisposable> {
   const client = new pg.Client(url).on('error', () => undefined);

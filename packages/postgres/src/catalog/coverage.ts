@@ -18,6 +18,8 @@ export interface Coverage {
   readonly tableOid: string;
   /** Changes when the table or a partition is rewritten, which is the only trace that SET LOGGED leaves. */
   readonly storage: string;
+  /** Changes when a partition is created, attached or removed. */
+  readonly partitions: string;
 }
 
 /** The coverage as of one transaction snapshot. */
@@ -76,6 +78,8 @@ export function coverageStatement(publication: string, table: TableFacts | null,
       ) as "publicationVersion",
       coalesce((select oid::text from outbox), '') as "tableOid",
       coalesce(sum(c.relfilenode::int8) filter (where c.relfilenode <> c.oid), 0)::text as storage,
+      coalesce(sum((select xmin::text::int8 from pg_inherits where inhrelid = c.oid)) filter (where c.relispartition), 0)::text
+        as partitions,
       coalesce(bool_or(c.relkind <> 'p' and (c.relpersistence <> 'p' or c.relkind <> 'r'
         or (not c.relispartition and c.oid <> (select oid from outbox)))), false) as defective,
       (select min(what) from (

@@ -29,10 +29,13 @@ export class OutboxesCoverage {
       where ${matching(set)}`;
   }
 
-  /** Changes when a table is created or dropped, or gains or loses an entry in the publication. */
+  /** Changes when a table or a partition is created or dropped, or gains or loses an entry in the publication. */
   async fingerprint(sql: pg.Client): Promise<string> {
     const { rows } = await sql.query<{ sum: string }>(
-      `select coalesce(sum(hashtextextended(t::text, 0)), 0)::text as sum from (${this.#tables}) t`,
+      `with recursive t as (${this.#tables}), family (oid, attached) as (
+         select oid, 0::int8 from t where defects is not null
+         union all select inhrelid, i.xmin::text::int8 from pg_inherits i join family on inhparent = oid)
+       select (coalesce(sum(hashtextextended(t::text, 0)), 0) + (select coalesce(sum(attached), 0) from family))::text as sum from t`,
     );
     return rows[0]?.sum ?? '';
   }

@@ -11,10 +11,10 @@ export interface TableSwap {
   readonly isFormerIntact: boolean;
 }
 
-/** An SQL condition: the catalog row was written before the row `named`. */
-function precedesRename(row: string): string {
-  return `(age(${row}.xmin) not between 0 and age(named.xmin)
-    or (${row}.xmin = named.xmin and ${row}.cmin::text::int8 < named.cmin::text::int8))`;
+/** An SQL condition: the row was written before the other one, which is recent. */
+export function precedes(row: string, other: string): string {
+  return `(age(${row}.xmin) not between 0 and age(${other}.xmin)
+    or (${row}.xmin = ${other}.xmin and ${row}.cmin::text::int8 < ${other}.cmin::text::int8))`;
 }
 
 /**
@@ -37,7 +37,7 @@ export async function findSwap(
        join pg_type named on named.typrelid = entry.prrelid
        join pg_depend created
          on created.classid = 'pg_type'::regclass and created.objid = named.oid and created.deptype = 'i'
-     where entry.oid::text = $1 and ${precedesRename('entry')} and ${precedesRename('publication')}
+     where entry.oid::text = $1 and ${precedes('entry', 'named')} and ${precedes('publication', 'named')}
        and not exists (select from pg_shdepend owner
          where owner.classid = 'pg_class'::regclass and owner.objid = entry.prrelid and owner.deptype = 'o'
            and owner.xmin = named.xmin and owner.cmin = named.cmin)`,

@@ -9,12 +9,13 @@ import { READ_LATER, recover } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
 import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, parsePosition } from '../position/position.js';
+import { findAttachedRows } from './attached-rows.js';
 import { auditLog, waitForWriters } from './audit.js';
 import type { SlotAccess, ContinuityPoint } from './checkpoint.js';
 import { traceLineage } from './lineage.js';
 import { lostCommits } from './lost-commits.js';
 import type { ReadMark } from './read-mark.js';
-import type { CheckedSession } from './session.js';
+import { tablesOf, type CheckedSession } from './session.js';
 import { findSwap } from '../catalog/table-swap.js';
 import type { SessionRequest } from './session-request.js';
 
@@ -28,6 +29,7 @@ const FINGERPRINT = [
   'table',
   'tableOid',
   'storage',
+  'partitions',
   'outboxesVersion',
   'exceptionsSince',
 ];
@@ -93,6 +95,7 @@ export async function checkContinuity(
     const since = (timeline === session.identity.timeline ? parseLsn(exceptionsSince) : null) ?? 0n;
     await check(altered, maxLsn(history.lsn, since));
   }
+  await checkPartitions(session, request, from, access);
   const tableSince = wasReplaced(from, session)
     ? formatLsn(session.server.walEnd)
     : from.identity['tableSince'];
@@ -272,6 +275,21 @@ async function checkOutboxes(
       : `The publication ${request.publication} has changed, and the log could not be checked for missed rows (${result.reason}). ${AUDIT_NEEDS}`;
   onGap('PG_PUBLICATION_CHANGED', problem, result.completeTo);
   return true;
+}
+
+async function checkPartitions(
+  session: CheckedSession,
+  { config, onDoubt }: SessionRequest,
+  { identity: before }: ContinuityPoint,
+  { slot }: SlotAccess,
+): Promise<void> {
+  const { sql, identity: now } = session;
+  const isAlike = ['partitions', 'outboxesVersion'].every(
+    (field) => (before[field] ?? now[field]) === now[field],
+  );
+  if (isAlike || onDoubt === undefined) return;
+  for (const { table } of tablesOf(session, config).filter((one) => one.table.partitioned))
+    for (const doubt of await findAttachedRows(sql, table, slot)) onDoubt(doubt);
 }
 
 function waitsForSlots(change: string): Error {

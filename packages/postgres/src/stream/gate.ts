@@ -211,6 +211,7 @@ export class Gate implements DecoderSink {
     const isAlike =
       isPublishedAlike(identity, coverage) &&
       identity.storage === coverage.storage &&
+      identity.partitions === coverage.partitions &&
       isDeepStrictEqual(exceptions, this.#exceptions);
     if (defective || !isAlike || (await this.#outboxes.hasChanged(this.#session))) {
       await this.#checkChange();
