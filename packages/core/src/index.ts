@@ -110,7 +110,13 @@ export { copyEvent, originalOf } from './events/event-copy.js';
 export { markAsRouter, routerKindOf } from './handler/router-mark.js';
 export { keepingOrder } from './handler/keeping-order.js';
 export type { Mistake } from './handler/mistake.js';
-export { EVENT_OVERHEAD, LazyEvent, NO_COLUMNS, type EventTexts } from './events/lazy-event.js';
+export {
+  EVENT_OVERHEAD,
+  LazyEvent,
+  NO_COLUMNS,
+  type EventTexts,
+  type KeyTypes,
+} from './events/lazy-event.js';
 export type {
   BatchContext,
   HandlerContext,

@@ -42,8 +42,8 @@ function visited(buffer: Buffer): unknown {
 }
 
 const columns = [
-  { name: 'id', typeOid: OID.int8 },
-  { name: 'schlüssel', typeOid: 4_000_000_001 },
+  { name: 'id', typeOid: OID.int8, modifier: -1 },
+  { name: 'schlüssel', typeOid: 4_000_000_001, modifier: -1 },
 ];
 
 describe('pgoutput messages', () => {
@@ -102,7 +102,12 @@ describe('pgoutput messages', () => {
     ]);
     expect(visited(relation(1, [{ name: '\ufeffid', typeOid: 20 }], { name: '\ufeffoutbox' }))).toEqual([
       'relation',
-      { oid: 1, schema: 'public', name: '\ufeffoutbox', columns: [{ name: '\ufeffid', typeOid: 20 }] },
+      {
+        oid: 1,
+        schema: 'public',
+        name: '\ufeffoutbox',
+        columns: [{ name: '\ufeffid', typeOid: 20, modifier: -1 }],
+      },
     ]);
   });
 

@@ -30,6 +30,7 @@ export {
   filteredOut,
   hasIdPath,
   keyFields,
+  keyTypesOf,
   outboxSchema,
   snapshotFilter,
   type OutboxKey,

@@ -82,7 +82,7 @@ test('on MariaDB, a text column with a JSON check has one payload format', async
   expect(mismatches([['1', 'k', '[1]', 'text']], viewsOf(events))).toEqual([]);
 });
 
-test("a key that changes from bytes to a uuid keeps its text with as: 'uuid', and is reported without", async () => {
+test("a key that changes from bytes to a uuid keeps its text with as: 'uuid', and not without", async () => {
   await using stage = await TenantStage.create('mariadb');
   const uuid = '6ccd780c-baba-4026-9564-5b8c656024db';
   const digits = uuid.replaceAll('-', '');
@@ -100,7 +100,6 @@ test("a key that changes from bytes to a uuid keeps its text with as: 'uuid', an
     [uuid, `0x${digits}`],
     [uuid, uuid],
   ]);
-  expect([paths.log.count('key column k'), paths.log.count('key column l')]).toEqual([0, 1]);
 });
 
 describe('on MariaDB, when the creation of the table has expired from the log, a backlog', () => {

@@ -1,4 +1,4 @@
-import type { Offset } from '@strandline/core';
+import type { Offset, OutboxEvent } from '@strandline/core';
 import { sourceKinds, TestLog, testOutbox, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
   definePipeline,
@@ -12,6 +12,7 @@ import {
   type StrandlineError,
 } from 'strandline';
 import { describe, expect, test } from 'vitest';
+import { HistoryStage } from '../shared/history-stage.js';
 
 type Mapping = Pick<NonNullable<MysqlOptions['outbox']>, 'key'> & { readonly foldKeys?: boolean };
 
@@ -77,6 +78,71 @@ async function parkedUnder(kind: DatabaseKind, first: Mapping, count = 2) {
 }
 
 const REFUSED = { code: 'PIPELINE_KEY_MAPPING' };
+
+describe.each(sourceKinds)('%s: a key column with another type', (kind) => {
+  async function decimalKeys() {
+    const stage = await HistoryStage.create(kind);
+    const key = kind === 'postgres' ? 'key' : '`key`';
+    const retype = (type: string): Promise<void> =>
+      stage.sql(
+        `alter table outbox ${kind === 'postgres' ? `alter key type ${type} using key::numeric` : `modify ${key} ${type}`}`,
+      );
+    await retype('decimal(9,1)');
+    const [log, seen, failing] = [new TestLog(), [] as string[], new Set<string>()];
+    const handle = (event: OutboxEvent): void => {
+      if (failing.has(event.key)) throw new PermanentError('no');
+      seen.push(event.key);
+    };
+    const untilPaused = (): Promise<unknown> =>
+      waitUntil('it pauses', () => log.has('a key column has changed its type') || seen.includes('1.00'));
+    const start = (): Promise<Pipeline> => stage.start({ handle, log, parking: { poll: 20 } });
+    return {
+      stage,
+      retype,
+      seen,
+      failing,
+      start,
+      untilPaused,
+      [Symbol.asyncDispose]: () => stage[Symbol.asyncDispose](),
+    };
+  }
+
+  test('waits for the dead letters of an earlier owner, unless the keys keep their text', async () => {
+    await using shop = await decimalKeys();
+    shop.failing.add('1.0');
+    const first = await shop.start();
+    await shop.stage.insert('1');
+    await shop.retype('decimal(12,1)');
+    await shop.stage.insert('2');
+    await waitUntil('both are settled', () => first.status().settled === 2);
+    await first.stop();
+    await shop.retype('decimal(12,2)');
+    await shop.stage.insert('1');
+    await (await shop.start()).stop();
+    const next = await shop.start();
+    await shop.untilPaused();
+    expect([shop.seen, next.status().paused]).toEqual([['2.0'], 'key']);
+
+    shop.failing.clear();
+    await next.deadLetters?.retry();
+    await waitUntil('all are handled', () => shop.seen.length === 3);
+    expect(shop.seen).toEqual(['2.0', '1.0', '1.00']);
+  });
+
+  test('waits for a hold', async () => {
+    await using shop = await decimalKeys();
+    const pipeline = await shop.start();
+    await shop.stage.insert('1');
+    await waitUntil('it is handled', () => shop.seen.length === 1);
+    await pipeline.control.hold('1.0');
+    await shop.retype('decimal(9,2)');
+    await shop.stage.insert('1');
+    await shop.untilPaused();
+    expect(shop.seen).toEqual(['1.0']);
+    await pipeline.control.release('1.0');
+    await waitUntil('both are handled', () => shop.seen.length === 2);
+  });
+});
 
 describe.each(sourceKinds)('%s: a changed key mapping', (kind) => {
   const changes: Mapping[] = [

@@ -3,6 +3,9 @@ import { parseEventJson } from './invalid-json.js';
 import { withoutBigints } from './json-bigints.js';
 import type { Position } from '../position.js';
 
+/** By key column, a name for its type. Types that print a value alike have one name, such as `integer` or `text`. */
+export type KeyTypes = Readonly<Record<string, string>>;
+
 /** The texts of an event, as the server prints them. */
 export interface EventTexts {
   readonly id: string;
@@ -13,6 +16,8 @@ export interface EventTexts {
   readonly bytes: number;
   /** The payload is the whole value of a column whose type accepts only valid JSON. */
   readonly isValidJson?: boolean;
+  /** Only for a row of the log. The same object for all rows of one table layout. */
+  readonly keyTypes?: KeyTypes | undefined;
 }
 
 /**
@@ -41,6 +46,7 @@ export abstract class LazyEvent implements OutboxEvent {
   readonly bytes: number;
   /** The text itself and not a flag, because a handler can assign another `payloadText`. */
   readonly #validJson: string | null;
+  readonly #keyTypes: KeyTypes | undefined;
   #payload: unknown = undefined;
   #decodedText: string | null | undefined = undefined;
   #headers: Readonly<Record<string, unknown>> | undefined = undefined;
@@ -56,6 +62,7 @@ export abstract class LazyEvent implements OutboxEvent {
     this.columns = texts.columns;
     this.bytes = texts.bytes;
     this.headersText = texts.headersText;
+    this.#keyTypes = (texts as EventTexts).keyTypes;
     if (#validJson in texts) this.#validJson = texts.#validJson;
     else this.#validJson = (texts as EventTexts).isValidJson === true ? texts.payloadText : null;
   }
@@ -63,6 +70,11 @@ export abstract class LazyEvent implements OutboxEvent {
   /** Whether the database has validated the event's `payloadText` as JSON. False for an event that was spread or stored. */
   static hasValidJson(event: OutboxEvent): boolean {
     return #validJson in event && event.#validJson !== null && event.#validJson === event.payloadText;
+  }
+
+  /** Undefined unless a SQL source has read the event from its log. */
+  static keyTypesOf(event: OutboxEvent): KeyTypes | undefined {
+    return #keyTypes in event ? event.#keyTypes : undefined;
   }
 
   /** Whether this part of the event exists only as text so far. */

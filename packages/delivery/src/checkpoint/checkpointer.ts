@@ -123,6 +123,7 @@ export class Checkpointer implements CommitPrerequisite {
     const version = this.#version(settled, witnessed);
     const records = {
       ...recorded,
+      keyTypes: this.#context.keyTypes?.text,
       ...this.#renumbered?.recordsAt(watermark),
       controls: versionOf(this.#controls()),
     };

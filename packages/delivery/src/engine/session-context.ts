@@ -23,6 +23,7 @@ import { Destination } from './destination.js';
 import { GroupGate } from './group-gate.js';
 import { handlerScope, type HandlerScope } from './handler-context.js';
 import type { AnyHandler, NOT_CALLED } from './handlers.js';
+import { KeyTypeWatch } from './key-types.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { SessionWitnesses } from './witnesses.js';
 import { SharedWindow } from './shared-window.js';
@@ -95,6 +96,8 @@ export interface ContextOptions {
   readonly shared?: SharedLimits | undefined;
   /** See `CallRecord.storeServers`. */
   readonly storeServers?: string | null;
+  /** See `KeyTypeWatch`. */
+  readonly keyTypes?: string | undefined;
   /** The saved text of the witnesses. */
   readonly witnesses?: string | undefined;
   /** In a replay, the pipeline whose events are replayed. */
@@ -128,6 +131,8 @@ export class SessionContext {
   readonly gate: CallGate;
   readonly scope: HandlerScope;
   readonly witnesses: SessionWitnesses;
+  /** Null in a replay. */
+  readonly keyTypes: KeyTypeWatch | null;
   /** Included in every diagnostics message. */
   readonly labels: PipelineLabels;
   /** The contexts of calls that wait for the SQL store, before or after their handler. `handlerTimeout` does not run for them. */
@@ -183,6 +188,7 @@ export class SessionContext {
     this.gate = new CallGate(config, shared?.calls ?? callQueue(config, log), dispatch, skips, groupGate);
     const server = hasOutboxTable(stream.identity) ? outboxServerOf(stream.identity) : null;
     this.witnesses = new SessionWitnesses(options.witnesses);
+    this.keyTypes = replayOf === undefined ? new KeyTypeWatch(options.keyTypes) : null;
     const isKept = (config.environment ?? config.deadLetters ?? config.partition ?? replayOf) !== undefined;
     const witnesses = isKept ? this.witnesses : undefined;
     const scope = { ...handlerScope(config, log, replayOf, server, options.storeServers), witnesses };

@@ -25,7 +25,7 @@ import type { RunnerRecovery } from './recovery.js';
 export type Ownership = Required<
   Pick<SessionOptions, 'stream' | 'claimed' | 'recording' | 'checkpoint' | 'controls'>
 > &
-  Pick<SessionOptions, 'storeServers'>;
+  Pick<SessionOptions, 'storeServers' | 'keyTypes'>;
 
 interface ClaimRequest {
   readonly config: PipelineConfig;
@@ -69,7 +69,9 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
   const controls = await request.controls.load(progress.offset ?? stream.offset);
   // After the controls, because a rebuild stores its list before it releases its keys.
   await recording?.rebuilt?.load();
+  const { keyTypes } = recordsOf(progress.owner?.checkpoint?.identity ?? {});
   const records = {
+    keyTypes,
     historyMark: recording?.historyMark,
     ...claimed?.renumbered?.recordsAt(stream.offset.watermark),
     controls: versionOf(controls),
@@ -79,6 +81,7 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
     claimed,
     recording,
     controls,
+    keyTypes,
     checkpoint: unlessFenced(await firstCheckpoint(config, stream, progress, records)),
   };
 }

@@ -4,6 +4,7 @@ import {
   isUndeliverable,
   question,
   strandline,
+  warning,
   type OutboxEvent,
   type SourceBatch,
   type StrandlineError,
@@ -31,6 +32,10 @@ const YIELD_EVERY = 512;
 
 /** Milliseconds between attempts to write a full history queue. */
 const HISTORY_RETRY = 100;
+
+/** Milliseconds between checks whether a key has anything left, and the checks after which the wait is logged. */
+const KEY_TYPE_POLL = 100;
+const KEY_TYPE_REPORT = 10;
 
 interface Components {
   readonly backpressure: Backpressure;
@@ -114,6 +119,33 @@ export class Admission {
     this.#backpressure.publish(null);
   }
 
+  /** See `KeyTypeWatch`. It is no stop, because only a running pipeline can retry the dead letters. */
+  async #waitForKeys({ table }: OutboxEvent, column: string): Promise<void> {
+    const { executor, log, signals } = this.#context;
+    const isLeft = (): boolean =>
+      executor.progress.unsettled + executor.parked.size + executor.holds.size > 0;
+    signals.dispatch();
+    this.#backpressure.publish('key');
+    // Dead letters further on in the log show that the change was passed before.
+    for (let polls = 1; isLeft() && this.#deadLetters?.catchUp.waitsForLog !== true; polls += 1) {
+      if (this.#backpressure.isStopped()) break;
+      if (polls === KEY_TYPE_REPORT)
+        log.warn(
+          {
+            table,
+            column,
+            ...warning(
+              'PIPELINE_KEY_MAPPING',
+              advise`Run ${strandline('retry-all')} or discard the dead letters, and release the keys that ${strandline('keys', 'list')} shows as held. Delivery then continues.`,
+            ),
+          },
+          'paused: a key column has changed its type, so later events could overtake those of a parked, held or failing key',
+        );
+      await pause(KEY_TYPE_POLL);
+    }
+    this.#backpressure.publish(null);
+  }
+
   /** Waits while the SQL store is unreachable. Undefined if the session ends first. */
   async #ask<T>(query: () => Promise<T>): Promise<T | undefined> {
     try {
@@ -141,7 +173,7 @@ export class Admission {
     erased: ReadonlySet<OutboxEvent> | undefined,
     reused: ReadonlyMap<OutboxEvent, IdVerdict> | undefined,
   ): Promise<void> {
-    const { config, executor, counters, labels, signals } = this.#context;
+    const { config, executor, counters, labels, signals, keyTypes } = this.#context;
     const catchUp = this.#deadLetters?.catchUp;
     let duplicates = 0;
     let filtered = 0;
@@ -164,6 +196,13 @@ export class Admission {
         if (!isFiltered && typeof verdict === 'function') {
           signals.dispatch();
           throw await verdict();
+        }
+        const column = keyTypes?.changedColumn(read);
+        if (column !== undefined) {
+          await this.#waitForKeys(event, column);
+          if (this.#backpressure.isStopped()) return;
+          keyTypes?.adopt(read);
+          known = this.#lookUp(event);
         }
         // With groups no limit on ready keys interrupts a long batch, so this lets fast handlers keep up with it.
         if (config.groups !== undefined && index > 0 && index % YIELD_EVERY === 0) {

@@ -27,6 +27,8 @@ export interface Records {
   readonly historyMark?: string | undefined;
   /** Dead letters from before a change of `outboxes`, or a move of the offset, lie ahead of the watermark. */
   readonly isRenumbered?: boolean | undefined;
+  /** See `KeyTypeWatch`. */
+  readonly keyTypes?: string | undefined;
   /** On MySQL and MariaDB, the database in the owner's URL, which need not be the outbox's. */
   readonly urlDatabase?: string | undefined;
   /**
@@ -80,6 +82,7 @@ const FIELDS: readonly string[] = [
   'ahead',
   'controls',
   'history',
+  'keyTypes',
   'urlDatabase',
   'lettersWait',
   'ownerAddress',
@@ -115,6 +118,7 @@ export function recordsOf(identity: SourceIdentity): Records {
     ahead: ahead === undefined ? undefined : aheadOf(ahead),
     controls: controls === undefined ? undefined : { revision, entries },
     historyMark: history,
+    keyTypes: identity['keyTypes'],
     isRenumbered: renumbered === undefined ? undefined : renumbered === 'yes',
     urlDatabase,
     ...ownersOf(identity),
@@ -126,6 +130,7 @@ export function fieldsOf({
   ahead,
   controls,
   historyMark,
+  keyTypes,
   isRenumbered,
   urlDatabase,
   lettersWait,
@@ -145,6 +150,7 @@ export function fieldsOf({
     ...(plainId !== undefined && { plainId }),
     ...(lettersWait !== undefined && { lettersWait }),
     ...(urlDatabase !== undefined && { urlDatabase }),
+    ...(keyTypes !== undefined && { keyTypes }),
     ...(historyMark !== undefined && { history: historyMark }),
     ...(isRenumbered !== undefined && { [RENUMBERED_FIELD]: isRenumbered ? 'yes' : 'no' }),
     ...(controls && { controls: `${String(controls.revision)}:${String(controls.entries)}` }),

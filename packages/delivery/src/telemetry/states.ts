@@ -11,7 +11,7 @@ export type PauseReason =
   | 'window'
   /** Enough keys are queued already: the handlers are slower than the log. */
   | 'handlers'
-  /** A key has reached `maxPerKey`. */
+  /** A key has reached `maxPerKey`, or is parked, held or failing when its column changes its type. */
   | 'key'
   /** A full window of events is settled but not saved: the offset store is unreachable. */
   | 'offsets'

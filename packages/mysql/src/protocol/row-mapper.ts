@@ -5,6 +5,7 @@ import {
   NO_COLUMNS,
   type EventFault,
   type EventTexts,
+  type KeyTypes,
   type OutboxEvent,
   type PayloadFormat,
 } from '@strandline/core';
@@ -14,6 +15,7 @@ import {
   fieldText,
   hasIdPath,
   joinKey,
+  keyTypesOf,
   RowFields,
   type FieldValue,
 } from '@strandline/source-kit';
@@ -23,7 +25,7 @@ import type { ColumnType, MappedTable } from '../catalog/table.js';
 import type { MysqlOutbox } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { MysqlEvent, type TransactionContext } from '../position/event.js';
-import { codecOf, isBinary, JSON_TEXT, type Codec } from './values.js';
+import { codecOf, isBinary, JSON_TEXT, keyType, type Codec } from './values.js';
 
 /** A column that the mapping reads. */
 export interface MappedColumn {
@@ -54,6 +56,7 @@ export class RowMapper {
   readonly #nullKey: 'reject' | 'unordered';
   readonly #id: MappedColumn | null;
   readonly #key: readonly (MappedColumn | null)[];
+  readonly #keyTypes: KeyTypes;
   readonly #type: MappedColumn | null;
   readonly #payload: MappedColumn | null;
   readonly #headers: MappedColumn | null;
@@ -69,6 +72,7 @@ export class RowMapper {
     columns: NO_COLUMNS,
     bytes: 0,
     isValidJson: false,
+    keyTypes: undefined,
   };
   readonly fields: RowFields;
   /** Every column that is read, by its index in the layout. */
@@ -117,6 +121,7 @@ export class RowMapper {
     this.fields = new RowFields(outbox, (name) =>
       payloadFormat(columns[find(name)?.index ?? -1]?.type ?? ''),
     );
+    this.#keyTypes = keyTypesOf(outbox, (name) => keyType(columns[find(name)?.index ?? -1]?.type ?? ''));
     this.mapped = mapped;
     this.needed = [...mapped.keys()];
     this.columnFault = faults[0] ?? null;
@@ -208,6 +213,7 @@ export class RowMapper {
     texts.columns = columns;
     texts.bytes = bytes;
     texts.isValidJson = read === fromLog && this.#hasBinaryJson(row as LogRow);
+    texts.keyTypes = read === fromLog ? this.#keyTypes : undefined;
     const event = new MysqlEvent(
       texts,
       key,

@@ -1,5 +1,4 @@
 import { invariant } from '@strandline/core';
-import { keyFields } from '@strandline/source-kit';
 import type { ColumnType, MappedTable, TableFacts } from '../catalog/table.js';
 import type { FilePosition } from '../position/position.js';
 import type { TableMapEvent } from './binlog-events.js';
@@ -11,9 +10,8 @@ import type { LiveLogOptions } from './live-log-options.js';
 import { layoutMismatch, missingColumnNames, unknownType, type Gap } from './log-errors.js';
 import { RowMapper } from './row-mapper.js';
 import { loggedColumns, refuseUnknownTypes, sameColumns, tune } from './tuning.js';
-import { isBinary } from './values.js';
 
-type Options = Pick<LiveLogOptions, 'config' | 'table' | 'outboxes' | 'warnOnce'>;
+type Options = Pick<LiveLogOptions, 'config' | 'table' | 'outboxes'>;
 
 /** The row mappers of the outbox tables. A table's mapper is kept until its layout changes. */
 export class TableMappers {
@@ -67,28 +65,10 @@ export class TableMappers {
             table.charsets,
             table.indexedId?.name,
           );
-    if (former !== undefined) this.#reportChangedText({ table, outbox }, former.columns, columns);
     tune(map, columns, mapper.mapped, table.charsets);
     this.#byTable.set(table.label, { columns, mapper });
     this.#byMap.set(map, mapper);
     return mapper;
-  }
-
-  /** Bytes are printed in hexadecimal unless the mapping converts them, so such a key gets another text. */
-  #reportChangedText(
-    { table, outbox }: MappedTable,
-    before: readonly ColumnType[],
-    after: readonly ColumnType[],
-  ): void {
-    for (const { column, path, as } of keyFields(outbox)) {
-      const [from = '', to = ''] = [before, after].map(
-        (columns) => columns.find(({ name }) => name.toLowerCase() === column.toLowerCase())?.type,
-      );
-      if (path !== undefined || as !== undefined || isBinary(from) === isBinary(to)) continue;
-      this.#options.warnOnce(
-        `The key column ${column} of ${table.label} changed from ${from} to ${to}, which gives each key a new text. Later events of a key do not wait for its earlier ones.`,
-      );
-    }
   }
 
   /** A name that `outboxes` does not match is that of the `outbox` table, which may have been renamed. */

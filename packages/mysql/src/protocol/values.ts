@@ -74,6 +74,15 @@ export function isBinary(type: string): boolean {
   return BINARIES.includes(base) || BYTES.includes(base);
 }
 
+/** As in `KeyTypes`. */
+export function keyType(type: string): string {
+  const base = baseType(type);
+  const scale = /^decimal\(\d+,([1-9]\d*)\)/.exec(type)?.[1];
+  if (INTEGERS.includes(base)) return scale === undefined ? 'integer' : `decimal(${scale})`;
+  if ([...CHARACTERS, ...TEXTS, 'enum', 'set'].includes(base)) return 'text';
+  return base === 'varbinary' || base.endsWith('blob') ? 'bytes' : type.replace('(0)', '');
+}
+
 /** Throws for a type that is not known. */
 export function codecOf(column: ColumnType, charsets: Charsets): Codec {
   // MariaDB's JSON is text in the column's charset.

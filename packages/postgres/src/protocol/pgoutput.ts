@@ -5,6 +5,8 @@ import type { Lsn } from '../position/lsn.js';
 export interface RelationColumn {
   readonly name: string;
   readonly typeOid: number;
+  /** As `atttypmod`. Absent for a column that was read from the catalog. */
+  readonly modifier?: number;
 }
 
 export interface Relation {
@@ -95,8 +97,7 @@ function readRelation(reader: ByteReader): Relation {
     reader.skip(1); // part of the key?
     const columnName = reader.string();
     const typeOid = reader.uint32();
-    reader.skip(4); // type modifier
-    columns.push({ name: columnName, typeOid });
+    columns.push({ name: columnName, typeOid, modifier: reader.uint32() | 0 });
   }
   reader.end();
   return { oid, schema, name, columns };

@@ -4,6 +4,7 @@ import {
   EVENT_OVERHEAD,
   markUndeliverable,
   NO_COLUMNS,
+  type KeyTypes,
   type OutboxEvent,
   type PayloadFormat,
 } from '@strandline/core';
@@ -12,6 +13,7 @@ import {
   fieldFault,
   fieldText,
   joinKey,
+  keyTypesOf,
   RowFields,
   type FieldValue,
   type OutboxTable,
@@ -33,6 +35,17 @@ const JSON_OID = 114;
 const JSONB_OID = 3802;
 export const BYTEA_OID = 17;
 export const OID_TYPE = 26;
+const NUMERIC_OID = 1700;
+/** Lower oids are the same on every server. */
+const FIRST_USER_OID = 16_384;
+const KEY_TYPES: Readonly<Record<number, string>> = {
+  20: 'integer',
+  21: 'integer',
+  23: 'integer',
+  25: 'text',
+  1043: 'text',
+  2950: 'uuid',
+};
 
 const NULL_CELL = 0x6e; // n
 const TEXT_CELL = 0x74; // t
@@ -55,6 +68,7 @@ export class RowMapper {
   readonly #cells: (string | null)[];
   readonly #id: number;
   readonly #key: readonly number[];
+  readonly #keyTypes: KeyTypes | undefined;
   readonly #type: number;
   readonly #payload: number;
   readonly #headers: number;
@@ -82,6 +96,10 @@ export class RowMapper {
     const { key } = outbox;
     this.#id = indexOf(outbox.id);
     this.#key = typeof key === 'function' ? [] : [key].flat().map(indexOf);
+    const isLogged = columns[0]?.modifier !== undefined;
+    this.#keyTypes = isLogged
+      ? keyTypesOf(outbox, (name) => keyType(columns[names.indexOf(name)]))
+      : undefined;
     this.#type = outbox.type === undefined ? -1 : indexOf(outbox.type);
     this.#payload = outbox.payload === undefined ? -1 : indexOf(outbox.payload);
     this.#headers = outbox.headers === undefined ? -1 : indexOf(outbox.headers);
@@ -193,6 +211,7 @@ export class RowMapper {
           EVENT_OVERHEAD + (fieldText(payload)?.length ?? 0) + (fieldText(headers)?.length ?? 0),
         ),
         isValidJson,
+        keyTypes: this.#keyTypes,
       },
       typeof key === 'string' ? key : `unordered:${positionOf(positionOrLsn, ordinal)}`,
       positionOrLsn,
@@ -262,6 +281,17 @@ export const BASE_TYPES: ReadonlyMap<string, number> = new Map([
   ['bytea', BYTEA_OID],
   ['oid', OID_TYPE],
 ]);
+
+/** As in `KeyTypes`. */
+function keyType(column: RelationColumn | undefined): string | undefined {
+  if (column === undefined) return undefined;
+  const { typeOid, modifier = -1 } = column;
+  if (typeOid >= FIRST_USER_OID) return 'user-defined';
+  if (typeOid !== NUMERIC_OID || modifier < 0)
+    return KEY_TYPES[typeOid] ?? `${String(typeOid)}(${String(modifier)})`;
+  const scale = (modifier - 4) & 0x7ff;
+  return scale === 0 ? 'integer' : `decimal(${String(scale)})`;
+}
 
 function payloadFormat(typeOid: number | undefined): PayloadFormat {
   if (typeOid === JSON_OID || typeOid === JSONB_OID) return 'json';

@@ -1,3 +1,4 @@
+import type { KeyTypes } from '@strandline/core';
 import { ofType } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { eitherSchema, fieldSchema, type Field, type OutboxField, type Selector } from './outbox-field.js';
@@ -85,6 +86,16 @@ interface OutboxSelectors {
 export function keyFields({ key, selectors }: Pick<OutboxTable, 'key' | 'selectors'>): readonly Field[] {
   if (typeof key === 'function') return [];
   return [key].flat().map((column, index) => ({ column, ...selectors?.key[index] }));
+}
+
+/** Leaves out a field that the mapping converts or takes from a document, because its text does not follow the column's type. */
+export function keyTypesOf(outbox: OutboxTable, typeOf: (column: string) => string | undefined): KeyTypes {
+  return Object.fromEntries(
+    keyFields(outbox).flatMap(({ column, path, as }) => {
+      const type = path === undefined && as === undefined ? typeOf(column) : undefined;
+      return type === undefined ? [] : [[column, type]];
+    }),
+  );
 }
 
 /** Whether the id lies inside JSON, where the server can neither order nor index it as a column. */

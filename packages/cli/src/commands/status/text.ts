@@ -20,7 +20,7 @@ const LISTED_KEYS = 10;
 const PAUSES: Readonly<Record<string, string>> = {
   window: 'the window is full of unsettled events',
   handlers: 'the handlers are slower than the log',
-  key: 'a key has reached its limit of queued events (maxPerKey)',
+  key: 'a key has reached its limit of queued events (maxPerKey), or is parked or held while its column has a new type',
   offsets: 'too many settled events are unsaved: the offset store is unreachable',
   operator: 'the pipeline is paused: no handler starts',
   replay: 'a replay holds all keys: no live handler starts',
