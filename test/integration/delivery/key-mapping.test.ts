@@ -87,6 +87,8 @@ describe.each(sourceKinds)('%s: a key column with another type', (kind) => {
       stage.sql(
         `alter table outbox ${kind === 'postgres' ? `alter key type ${type} using key::numeric` : `modify ${key} ${type}`}`,
       );
+    const insert = (value: number): Promise<void> =>
+      stage.sql(`insert into outbox (${key}, payload) values (${String(value)}, '{}')`);
     await retype('decimal(9,1)');
     const [log, seen, failing] = [new TestLog(), [] as string[], new Set<string>()];
     const handle = (event: OutboxEvent): void => {
@@ -97,7 +99,7 @@ describe.each(sourceKinds)('%s: a key column with another type', (kind) => {
       waitUntil('it pauses', () => log.has('a key column has changed its type') || seen.includes('1.00'));
     const start = (): Promise<Pipeline> => stage.start({ handle, log, parking: { poll: 20 } });
     return {
-      stage,
+      insert,
       retype,
       seen,
       failing,
@@ -111,13 +113,13 @@ describe.each(sourceKinds)('%s: a key column with another type', (kind) => {
     await using shop = await decimalKeys();
     shop.failing.add('1.0');
     const first = await shop.start();
-    await shop.stage.insert('1');
+    await shop.insert(1);
     await shop.retype('decimal(12,1)');
-    await shop.stage.insert('2');
+    await shop.insert(2);
     await waitUntil('both are settled', () => first.status().settled === 2);
     await first.stop();
     await shop.retype('decimal(12,2)');
-    await shop.stage.insert('1');
+    await shop.insert(1);
     await (await shop.start()).stop();
     const next = await shop.start();
     await shop.untilPaused();
@@ -132,11 +134,11 @@ describe.each(sourceKinds)('%s: a key column with another type', (kind) => {
   test('waits for a hold', async () => {
     await using shop = await decimalKeys();
     const pipeline = await shop.start();
-    await shop.stage.insert('1');
+    await shop.insert(1);
     await waitUntil('it is handled', () => shop.seen.length === 1);
     await pipeline.control.hold('1.0');
     await shop.retype('decimal(9,2)');
-    await shop.stage.insert('1');
+    await shop.insert(1);
     await shop.untilPaused();
     expect(shop.seen).toEqual(['1.0']);
     await pipeline.control.release('1.0');
