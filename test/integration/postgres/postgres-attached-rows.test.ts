@@ -29,7 +29,7 @@ test.each([
     expect((await app.failure('PIPELINE_LOG_DOUBT')).message).toContain(
       'staged was attached to public.outbox',
     );
-    expect(app.ids).not.toContain(4);
+    expect(app.ids).toEqual([1, 2]);
 
     await app.release();
     await using operator = app.define();
@@ -68,4 +68,20 @@ test('the table settles a partition of delivered rows that is attached again', a
     row(2),
   );
   await app.delivers(1, 2);
+});
+
+test('a row that bypassed the publication during a swap is not taken for a copy', async () => {
+  await using app = await Deployment.create(server, PARTITIONED);
+  await app.startWithRow();
+  await app.stop();
+  await app.sql(
+    'create table next (like outbox) partition by list (id); create table whole partition of next default',
+    `grant select on next to ${app.name}`,
+    `insert into next select * from outbox; ${row(2).replace('outbox', 'next')}`,
+    'alter publication $name add table next; alter table outbox rename to former; alter table next rename to outbox',
+    row(3),
+  );
+  await app.start();
+  expect((await app.failure('PIPELINE_LOG_DOUBT')).message).toContain('cannot tell copies from new rows');
+  expect(app.ids).toEqual([1]);
 });

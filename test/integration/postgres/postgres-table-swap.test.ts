@@ -60,7 +60,7 @@ test.each([
   await using app = await Deployment.create(server, PARTITIONED);
   await app.startWithRow();
   await app.stop();
-  await app.sql(row(2), ...statements, row(3));
+  await app.sql(row(2), ...statements, row(3), `grant select on outbox to ${app.name}`);
   await app.start();
   await app.delivers(1, 2, 3);
 });

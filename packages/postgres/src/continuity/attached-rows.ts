@@ -5,6 +5,14 @@ import { precedes } from '../catalog/table-swap.js';
 import type { TableFacts } from '../catalog/table.js';
 import { withoutTimeout } from '../connection/connection.js';
 
+/** A doubt about the rows of one transaction. The stream raises it after the events of earlier ones, so that a repair follows those. */
+export interface DoubtAhead extends LogDoubt {
+  /** The transaction's id. */
+  readonly occurrence: string;
+}
+
+export const REPAIR_ROWS = advise`If they are events, and the pipeline has a history, run ${strandline('verify', '--repair')} to deliver them.`;
+
 interface Attachment {
   readonly name: string;
   readonly oid: string;
@@ -20,7 +28,11 @@ interface Attachment {
  * The doubts about partitions that were attached within the slot's log, and have a row that is older than that. The stream lacks such a
  * row, unless the partition was part of the outbox before. One that was attached empty raises no doubt, whatever it has got since.
  */
-export async function findAttachedRows(sql: pg.Client, table: TableFacts, slot: string): Promise<LogDoubt[]> {
+export async function findAttachedRows(
+  sql: pg.Client,
+  table: TableFacts,
+  slot: string,
+): Promise<DoubtAhead[]> {
   const { rows: attachments } = await sql.query<Attachment>(
     `select p.relid::text as name, p.relid::oid::text as oid, i.xmin::text, i.cmin::text,
        pg_get_partition_constraintdef(p.relid) as bounds, array(select relid::oid from pg_partition_tree(p.relid))::text as leaves
@@ -29,7 +41,7 @@ export async function findAttachedRows(sql: pg.Client, table: TableFacts, slot: 
        and exists (select from pg_partition_tree(p.relid) where pg_relation_size(relid) > 0)`,
     [table.oid, slot],
   );
-  const doubts: LogDoubt[] = [];
+  const doubts: DoubtAhead[] = [];
   for (const attachment of attachments) {
     if (!(await mayHaveOlderRow(sql, table, attachment))) continue;
     const { name, oid, xmin } = attachment;
@@ -37,7 +49,7 @@ export async function findAttachedRows(sql: pg.Client, table: TableFacts, slot: 
       name: `rows attached with ${oid} in ${xmin}`,
       occurrence: xmin,
       problem: `The table ${name} was attached to ${table.name} as a partition, and the log lacks the rows that came with it.`,
-      remedy: advise`If they are events, and the pipeline has a history, run ${strandline('verify', '--repair')} to deliver them.`,
+      remedy: REPAIR_ROWS,
     });
   }
   return doubts;

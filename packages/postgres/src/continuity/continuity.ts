@@ -9,7 +9,7 @@ import { READ_LATER, recover } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
 import { formatLsn, maxLsn, minLsn, parseLsn, type Lsn } from '../position/lsn.js';
 import { logPosition, parsePosition } from '../position/position.js';
-import { findAttachedRows } from './attached-rows.js';
+import { findAttachedRows, REPAIR_ROWS, type DoubtAhead } from './attached-rows.js';
 import { auditLog, waitForWriters } from './audit.js';
 import type { SlotAccess, ContinuityPoint } from './checkpoint.js';
 import { traceLineage } from './lineage.js';
@@ -57,6 +57,8 @@ export interface Continuity {
   /** The exceptions that the proof covers. Null if the publication can have none. */
   readonly exceptions: ExceptionCount | null;
   readonly gap: GapAhead | null;
+  /** The fingerprint is as in `GapAhead`. */
+  readonly doubts: { readonly ahead: readonly DoubtAhead[]; readonly fingerprint: SourceIdentity } | null;
 }
 
 /**
@@ -95,7 +97,8 @@ export async function checkContinuity(
     const since = (timeline === session.identity.timeline ? parseLsn(exceptionsSince) : null) ?? 0n;
     await check(altered, maxLsn(history.lsn, since));
   }
-  await checkPartitions(session, request, from, access);
+  const ahead = request.onDoubt === undefined ? [] : await checkPartitions(session, request, from, access);
+  const doubts = ahead.length === 0 ? null : { ahead, fingerprint: fingerprintOf(from.identity) };
   const tableSince = wasReplaced(from, session)
     ? formatLsn(session.server.walEnd)
     : from.identity['tableSince'];
@@ -105,7 +108,7 @@ export async function checkContinuity(
     ...(auditedTo > 0n && { auditedTo: formatLsn(auditedTo) }),
   };
   const [gap = null] = gaps.sort((a, b) => Number(a.at - b.at));
-  return { ...history, exceptions, gap, session: { ...session, identity } };
+  return { ...history, exceptions, gap, doubts, session: { ...session, identity } };
 }
 
 /** An empty version counts as a change, so it stands in for one that was never recorded. */
@@ -277,19 +280,28 @@ async function checkOutboxes(
   return true;
 }
 
+/** Finds the changes that may have given a partitioned outbox rows, of which no audit can tell whether they are events. */
 async function checkPartitions(
   session: CheckedSession,
-  { config, onDoubt }: SessionRequest,
-  { identity: before }: ContinuityPoint,
+  { config }: SessionRequest,
+  from: ContinuityPoint,
   { slot }: SlotAccess,
-): Promise<void> {
-  const { sql, identity: now } = session;
-  const isAlike = ['partitions', 'outboxesVersion'].every(
-    (field) => (before[field] ?? now[field]) === now[field],
-  );
-  if (isAlike || onDoubt === undefined) return;
-  for (const { table } of tablesOf(session, config).filter((one) => one.table.partitioned))
-    for (const doubt of await findAttachedRows(sql, table, slot)) onDoubt(doubt);
+): Promise<DoubtAhead[]> {
+  const [{ sql, table, identity: now }, before] = [session, from.identity];
+  const doubts: DoubtAhead[] = [];
+  const swap =
+    table?.partitioned === true && wasReplaced(from, session) && (await findSwap(sql, before, now));
+  if (swap)
+    doubts.push({
+      name: `table ${now.tableOid} swapped in ${swap.renamed}`,
+      occurrence: swap.created,
+      problem: `The table ${now.table} was replaced with a partitioned one, and the log cannot tell copies from new rows that bypassed the publication.`,
+      remedy: REPAIR_ROWS,
+    });
+  if (['partitions', 'outboxesVersion'].some((field) => (before[field] ?? now[field]) !== now[field]))
+    for (const one of tablesOf(session, config))
+      if (one.table.partitioned) doubts.push(...(await findAttachedRows(sql, one.table, slot)));
+  return doubts;
 }
 
 function waitsForSlots(change: string): Error {

@@ -53,6 +53,7 @@ export class Gate implements DecoderSink {
   #session: CheckedSession;
   #exceptions: ExceptionCount | null;
   #gap: GapAhead | null;
+  #doubts: Continuity['doubts'];
   /** The latest snapshot, and the latest in which the catalog was checked. */
   #visible: TransactionSnapshot | null = null;
   #checked: TransactionSnapshot | null = null;
@@ -70,11 +71,12 @@ export class Gate implements DecoderSink {
   /** Transactions that wait for a check of the catalog. Later ones wait too. */
   readonly #unchecked = new Set<TransactionContext>();
 
-  constructor({ session, mark, exceptions, gap }: Continuity, options: GateOptions) {
+  constructor({ session, mark, exceptions, gap, doubts }: Continuity, options: GateOptions) {
     this.#options = options;
     this.#session = session;
     this.#exceptions = exceptions;
     this.#gap = gap;
+    this.#doubts = doubts;
     this.#mark = mark;
     this.#position = options.position;
     this.#lastEvent = mark.lastEvent;
@@ -96,7 +98,12 @@ export class Gate implements DecoderSink {
     const lastEvent =
       comparePositions(this.#lastEvent, mark.lastEvent) > 0 ? this.#lastEvent : mark.lastEvent;
     const fields = markFields({ ...mark, to, lastEvent, at: this.#readAt });
-    const identity = { ...this.#session.identity, ...this.#gap?.fingerprint, ...fields };
+    const identity = {
+      ...this.#session.identity,
+      ...this.#doubts?.fingerprint,
+      ...this.#gap?.fingerprint,
+      ...fields,
+    };
     return { identity, position, lsn: logPoint(position).lsn };
   }
 
@@ -149,8 +156,15 @@ export class Gate implements DecoderSink {
 
   /** Checks the transactions that are held back, or waits for more to be decoded. Throws if the stream has a gap. */
   async advance(): Promise<void> {
-    const { pending, access } = this.#options;
-    if (pending.first !== null) {
+    const { pending, access, request } = this.#options;
+    const isAtDoubt =
+      pending.first === null
+        ? (this.#idle ?? 0n) >= this.#session.server.walEnd
+        : this.#followsDoubt(pending.first);
+    if (this.#doubts !== null && isAtDoubt) {
+      for (const doubt of this.#doubts.ahead) request.onDoubt?.(doubt);
+      this.#doubts = null;
+    } else if (pending.first !== null) {
       const delay = visibilityDelay(this.#attempts);
       this.#attempts += 1;
       if (delay > 0) await pause(delay, access.signal);
@@ -172,11 +186,21 @@ export class Gate implements DecoderSink {
 
   readonly #isReleased = (context: TransactionContext): boolean => {
     if (this.#gap !== null && (context.commitLsn ?? 0n) >= this.#gap.at) return false;
+    if (this.#doubts !== null && this.#followsDoubt(context)) return false;
     if (this.#unchecked.size > 0 && this.#unchecked.has(context)) return false;
     if (context.xid === NO_TRANSACTION) return true;
     if (this.#options.request.config.visibility === 'logged' && context.hasLargeObjects !== true) return true;
     return this.#visible?.covers(context.xid) === true;
   };
+
+  /** The catalog has no position for a change, so the ids of the transactions decide. They wrap around. */
+  #followsDoubt({ xid }: TransactionContext): boolean {
+    return (
+      this.#doubts?.ahead.some(
+        ({ occurrence }) => xid === NO_TRANSACTION || ((xid - Number(occurrence)) | 0) >= 0,
+      ) === true
+    );
+  }
 
   /**
    * Whether every relevant change is announced by a Relation message. None precedes a logical message, or a row of one
@@ -235,6 +259,7 @@ export class Gate implements DecoderSink {
     if (clock > this.#readAt) this.#readAt = clock;
     // A transaction that replaces the table locks writers out until it is visible, so only idle progress can pass it.
     if (idle === null || changing === 'table' || transaction !== this.#transaction) return;
+    if (this.#doubts !== null) return;
     if (this.#idle === idle) this.#idle = null;
     sink.passed(minLsn(idle, this.#gap?.at ?? idle), null);
   }
@@ -243,10 +268,11 @@ export class Gate implements DecoderSink {
     const { request, access } = this.#options;
     const { checkpoint } = this;
     const changed = await afterCatalogChange(this.#session, request, checkpoint.position, access.signal);
-    const { session, exceptions, gap } = await checkContinuity(changed, request, checkpoint, access);
+    const { session, exceptions, gap, doubts } = await checkContinuity(changed, request, checkpoint, access);
     this.#session = session;
     this.#exceptions = exceptions;
     this.#gap = gap;
+    this.#doubts = doubts;
     // The table may have moved to another schema on the search path. A prepared statement cannot change its text.
     const text = coverageStatement(request.publication, session.table, session.server.version);
     if (text !== this.#statement.text)
