@@ -7,6 +7,7 @@ let server: PostgresServer;
 beforeAll(async () => {
   server = await startPostgres({ exclusive: true, settings: STOCK });
 });
+afterAll(() => server[Symbol.asyncDispose]());
 
 const PARTITIONED = `create table outbox (id int primary key, key text, payload text) partition by range (id);
   create table early partition of outbox for values from (1) to (3);
