@@ -34,12 +34,14 @@ function mysqlLog(log: UnreadLog): string[] {
   const { origin, number } = lastGtid(log.after);
   const [, , , gtid = '', executed = ''] = log.after.split(';');
   return [
+    'create table if not exists other_writes (n int)',
     'reset binary logs and gtids',
     `set global gtid_purged = '${[executed, gtid].filter(Boolean).join()}'`,
     ...transactions(log).flatMap((insert, index) => [
       `set gtid_next = '${origin}:${String(number + index + 1)}'`,
       'begin',
-      ...(insert === null ? [] : [insert]),
+      // An empty transaction of another server would look like a skipped one.
+      insert ?? 'insert into other_writes values (1)',
       'commit',
     ]),
   ];

@@ -161,6 +161,8 @@ test('an emptied store stops the pipeline, until the remedy is run', async () =>
 
   const [, position] = /offsets set '?([^'` ]+)/.exec(remedy) ?? [];
   expect((await app.command(`offsets set ${String(position)} --yes`)).code).toBe(0);
+  expect((await app.command('verify')).code).toBe(5);
+  expect((await app.command('verify --accept')).code).toBe(0);
   await app.deliver([2]);
   expect(app.handled()).toEqual(['1', '2']);
 });

@@ -4,7 +4,7 @@ import { shop, type Shop } from './foreign-outbox.js';
 import { InitFolder } from './init-folder.js';
 import type { Answered } from './strandline-command.js';
 
-export const OUTBOX_COLUMNS = '(id bigint primary key, k varchar(20), payload text)';
+export const OUTBOX_COLUMNS = '(id serial primary key, k varchar(20), payload text)';
 
 export interface InitStep {
   readonly text: string;

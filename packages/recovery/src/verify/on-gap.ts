@@ -363,12 +363,11 @@ function uncheckedServer(cause: StrandlineError, server: string): LogDoubt {
 
 /** A user's own store may be unable to keep an acceptance. */
 function uncompared({ offset }: SavedProgress): LogDoubt {
-  const command = strandline('offsets', 'set', offset?.watermark ?? 'now');
   return {
     ...NO_COMPARISON,
     problem: `The server has changed. ${NO_COMPARISON.problem}`,
     remedy: givingUp(
-      advise`To continue on this server only, run ${command}.`,
+      advise`To continue on this server only, run ${strandline('offsets', 'set', offset?.watermark ?? 'now')}.`,
       'any events that its log omits',
     ),
   };

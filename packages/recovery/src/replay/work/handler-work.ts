@@ -5,6 +5,7 @@ import {
   PermanentError,
   type Position,
   type Strand,
+  type Witness,
 } from '@strandline/core';
 import { stopWatchingWrites, succeeded } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
@@ -25,7 +26,6 @@ import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from '../handover/handover.js';
 import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js';
-import type { ReplayWitnesses } from '../inbox/replay-witnesses.js';
 import { OperatorHolds } from '../holds/operator-holds.js';
 import { obeysHolds } from '../request/options.js';
 import { clearsKeys } from '../request/plan-terms.js';
@@ -41,7 +41,7 @@ interface HandlerWorkOptions extends OpenReplayRequest {
   readonly tally: Tally;
   readonly handover: Handover | null;
   readonly handledKeys?: HandledKeys | null;
-  readonly witnesses?: ReplayWitnesses | null;
+  readonly witnesses?: { save(own: readonly Witness[]): Promise<void> } | null;
   /** For a replay of several keys, in which one key can fail while the others finish. */
   readonly group?: {
     guard(handle: AnyHandler): AnyHandler;
