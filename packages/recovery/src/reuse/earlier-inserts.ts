@@ -18,7 +18,7 @@ import {
 } from '@strandline/delivery';
 import { changedChecksumOf, entryOf, pairOf, wasUndeliverable } from '../history/entries.js';
 import { isVoid } from '../history/generations.js';
-import type { HistoryNotes } from '../history/notes.js';
+import type { GapNote, HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
 import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans, reachesLog } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
@@ -97,8 +97,16 @@ export async function earlierInserts(
         one.stamp?.committedAt === time ||
         (one.checksum === UNDELIVERABLE_CHECKSUM && one.checksum === expiredChecksum),
     );
+    const plan = planNoteOf(event, records.notes);
+    // The type by which the repair has told its row from an undeliverable one may have expired since.
+    const isGone = expiredChecksum === UNDELIVERABLE_CHECKSUM && plan?.hasChanged === true;
     if (isRemembered && !isKept)
-      inserts.unshift({ ...insertBefore(time), stamp, checksum: expiredChecksum ?? null });
+      inserts.unshift({
+        ...insertBefore(time),
+        stamp,
+        checksum: expiredChecksum ?? null,
+        ...(isGone && { isGone }),
+      });
     const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
     if (!recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true) {
       const [until, [first]] = [Date.parse(forgotten.until), inserts];
@@ -107,15 +115,10 @@ export async function earlierInserts(
         inserts[0] = { ...(first ?? insertBefore(until)), isGone: true };
     }
     const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
+    // The row may have been updated since its repair has compared it with the history.
+    const hasFitted = recorded.has(id) && plan?.hasNoReuse === true;
     const vouched =
-      isFromTable(event) &&
-      vouchedInsert(
-        event,
-        inserts,
-        readBefore,
-        accepted?.get(id),
-        recorded.has(id) && wasCompared(event, records.notes),
-      );
+      isFromTable(event) && vouchedInsert(event, inserts, readBefore, accepted?.get(id), hasFitted);
     if (vouched)
       inserts.push({ ...insertOf(entryOf(event, false), null), reuse: vouched.reuse, by: vouched.by });
     found.set(nameOf(event), inserts);
@@ -192,10 +195,9 @@ function isReadAgain(
   return was.kind === 'snapshot' && is.kind === 'snapshot' && isUnfinished && entry.key === row.key;
 }
 
-/** Whether the row's repair has found it to fit the history. It may have been updated since. */
-function wasCompared({ position }: OutboxEvent, notes: HistoryNotes): boolean {
+function planNoteOf({ position }: OutboxEvent, notes: HistoryNotes): GapNote | undefined {
   const place = decodePosition(position);
-  return place.kind === 'repair' && notes.all.get(GAP, place.plan)?.hasNoReuse === true;
+  return place.kind === 'repair' ? (notes.all.get(GAP, place.plan) ?? undefined) : undefined;
 }
 
 /** The insert that a row is even if the two differ: it is read again, or an operator has accepted it as reformatted or changed. */

@@ -100,7 +100,12 @@ export function sameInsert(
     .sort((a, b) => timeOf(a) - timeOf(b));
   if (isFromTable(event)) {
     // The table has the latest insert that preceded the reading, unless the clocks differ.
-    const possible = alike.filter(({ isGone }) => isGone !== true);
+    const latest = inserts.findLast(({ isGone }) => isGone !== true);
+    // An undeliverable row may fit any other, so it does not count once another insert has replaced it.
+    const possible = alike.filter(
+      ({ isGone, checksum, reuse }) =>
+        isGone !== true && (checksum !== UNDELIVERABLE_CHECKSUM || reuse === latest?.reuse),
+    );
     return possible.findLast((one) => timeOf(one) <= time) ?? possible[0];
   }
   const ofTransaction = inserts.filter(

@@ -10,7 +10,7 @@ import { storedInserts } from './earlier-inserts.js';
 import { insertOf, nameOf } from './inserts.js';
 
 /**
- * Records the inserts of the dead letters whose ids the history lacks.
+ * Records the inserts of the dead letters whose ids the history lacks, and of undeliverable ones.
  *
  * A dead letter is stored before its entry. After a crash in between, the log normally brings the event again. If it cannot, as after a
  * gap or a failover, only the dead letter shows that its id is used. The dead letters have no index by id, so they are read once here.
@@ -35,13 +35,11 @@ export async function recordLetters(
       const stored = await storedInserts({ lists, pipeline }, events);
       const expired = await new ExpiredIds(lists, pipeline).read();
       for (const { id, event, reason } of letters) {
-        const [number, record] = [integerOf(event.id) ?? NaN, recorded.get(event.id)];
+        const number = integerOf(event.id) ?? NaN;
         seen.cover(event.table, number);
-        const hasExpired =
-          record !== undefined ||
-          expired.get(tableOfId(event.id, { table: event.table }))?.runs.has(number) === true;
-        // The record of an expired, undeliverable row may fit any other row.
-        const isKnown = (record?.spans.length ?? 0) > 0 || (hasExpired && reason !== 'undeliverable');
+        const runs = expired.get(tableOfId(event.id, { table: event.table }))?.runs;
+        // Once its entry has expired, only this record has the type of an undeliverable row.
+        const isKnown = reason !== 'undeliverable' && (recorded.has(event.id) || runs?.has(number) === true);
         const letter = isKnown || stored.has(nameOf(event)) ? null : await client.show(pipeline, id);
         if (letter === null) continue;
         const unread = reason === 'undeliverable' && { checksum: UNDELIVERABLE_CHECKSUM };

@@ -205,6 +205,7 @@ class Planner {
     await noteGaps(this.#context, compared, at.plan, {
       ...(mayOmitRows && { reaches: await outbox.logEnd() }),
       ...(this.comparison.hasNoReuse && compared.log.gap?.kind !== 'unusable' && { hasNoReuse: true }),
+      ...(compared.report.changed !== undefined && { hasChanged: true }),
     });
     if (lacksRows) await this.#plan.noteDeletedRows();
     await parked.place(at, () => this.comparison.scan());
@@ -270,7 +271,7 @@ async function noteGaps(
   { lists, pipeline }: VerifyContext,
   { log, gaps, gapDoubts: doubts, isLate: hasLateRows }: Compared,
   plan: string | null,
-  ofPlan: Pick<GapNote, 'reaches' | 'hasNoReuse'> = {},
+  ofPlan: Pick<GapNote, 'reaches' | 'hasNoReuse' | 'hasChanged'> = {},
 ): Promise<void> {
   const notes = await HistoryNotes.read(lists, pipeline);
   // A repair that replaces an unfinished one has the rest of its rows.

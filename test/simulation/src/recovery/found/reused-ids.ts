@@ -88,6 +88,14 @@ export const reusedIds: readonly Found[] = [
     name: 'a repair took a new row for the deleted one of a dead letter without a key',
     scenario: recoveryScenarioOf(5101942),
   },
+  {
+    name: 'a repair took a third row with one id for the first, which had no key',
+    scenario: recoveryScenarioOf(5401561),
+  },
+  {
+    name: 'the type of an undeliverable row expired while a repair delivered a new row with its id and key',
+    scenario: recoveryScenarioOf(5402180),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
