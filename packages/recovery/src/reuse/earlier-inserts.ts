@@ -7,6 +7,7 @@ import {
   type IdListStore,
   type OutboxEvent,
   type RecordedEntry,
+  type RecordedId,
   type SourceStream,
 } from '@strandline/core';
 import {
@@ -64,7 +65,8 @@ export async function earlierInserts(
     history.store.lookUp(pipeline, [...ids], { entries: true }),
     storedInserts(records, events),
   ]);
-  const expired = recorded.size < ids.size && (await new ExpiredIds(lists, pipeline).read());
+  const expired =
+    [...ids].some((id) => !hasEvent(recorded.get(id))) && (await new ExpiredIds(lists, pipeline).read());
   const rows = events.flatMap((event) =>
     isFromTable(event) && (recorded.has(event.id) || stored.has(nameOf(event))) ? event.id : [],
   );
@@ -90,7 +92,9 @@ export async function earlierInserts(
       ...own.filter(({ transaction }) => !kept.some((one) => isSameRecord(one.transaction, transaction))),
     ];
     const time = stamp?.committedAt ?? expiredBefore(records);
-    const isRemembered = (expiredChecksum ?? null) !== null || spans?.length === 0;
+    const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
+    const isForgotten = !hasEvent(recorded.get(id)) && forgotten?.runs.has(integerOf(id) ?? NaN) === true;
+    const isRemembered = (expiredChecksum ?? null) !== null || (spans?.length === 0 && !isForgotten);
     // Of an undeliverable row, `kept` also has the type.
     const isKept = kept.some(
       (one) =>
@@ -107,8 +111,7 @@ export async function earlierInserts(
         checksum: expiredChecksum ?? null,
         ...(isGone && { isGone }),
       });
-    const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
-    if (!recorded.has(id) && forgotten?.runs.has(integerOf(id) ?? NaN) === true) {
+    if (isForgotten) {
       const [until, [first]] = [Date.parse(forgotten.until), inserts];
       // The history forgets an id only when its row is gone.
       if (first === undefined || (kept.length === 1 && first.reuse === undefined && timeOf(first) <= until))
@@ -124,6 +127,13 @@ export async function earlierInserts(
     found.set(nameOf(event), inserts);
   }
   return found;
+}
+
+/** False if the id has only filtered entries, or only the pending mark of an event that has expired without its row. */
+function hasEvent(recorded: RecordedId | undefined): boolean {
+  const { spans, pending, entries = [], expiredChecksum = null } = recorded ?? {};
+  const isRemembered = expiredChecksum !== null || (spans?.length === 0 && pending === false);
+  return isRemembered || entries.some(({ filtered }) => filtered !== true);
 }
 
 /**

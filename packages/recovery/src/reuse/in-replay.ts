@@ -24,15 +24,18 @@ export async function replayCheck(
   const recorded = logSpans(ofThisLog.map(beforeExpiry), compare);
   const isPassed = ({ position }: OutboxEvent): boolean =>
     isLogPosition(position) && recorded.some(({ through }) => compare(position, through) <= 0);
+  const notes = await HistoryNotes.read(lists, pipeline);
+  // A failover can bring back a row from before the history, whose id a lost commit has had.
+  const hasFailedOver = ofThisLog.length < spans.length || notes.serverSince(stream.identity) !== undefined;
   const isChecked = ({ position }: OutboxEvent): boolean => {
     if (isLogPosition(position))
       return recorded.some(
         ({ after, through }) => compare(position, through) <= 0 && compare(after, position) < 0,
       );
     const repair = repairOf(position);
-    return repair === null || hasFinished(spans, repair.plan);
+    return repair === null ? !hasFailedOver : hasFinished(spans, repair.plan);
   };
-  const [notes, seen] = [await HistoryNotes.read(lists, pipeline), new SeenIds(spans, stream.identity)];
+  const seen = new SeenIds(spans, stream.identity);
   const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten: () => [] };
   return new ReuseCheck({ ...records, config, seen, isChecked, isPassed });
 }

@@ -218,6 +218,9 @@ export class ReuseCheck implements IdCheck {
       return isSameRecord(same.transaction, own.transaction) ? same : { ...own, reuse: same.reuse };
     const reuse = reuseOf(event, own, inserts);
     if (isFromTable(event) && repairOf(event.position) !== null) return { ...own, reuse, by: asNew?.[0] };
+    // A replay's row that equals no insert was updated, unless all of them are gone.
+    if (isFromTable(event) && isChecked !== undefined)
+      return inserts.findLast(({ isGone }) => isGone !== true) ?? { ...own, reuse };
     if (isPassed?.(event) === true) return { ...own, reuse };
     const likeness = this.#likeness(last, event);
     const ownAnswer = notes.all.get(REUSE, reuse)?.answer?.is;

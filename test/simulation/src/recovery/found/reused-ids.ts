@@ -96,6 +96,18 @@ export const reusedIds: readonly Found[] = [
     name: 'the type of an undeliverable row expired while a repair delivered a new row with its id and key',
     scenario: recoveryScenarioOf(5402180),
   },
+  {
+    name: 'a failover brought back a row from before the history, whose id a lost commit had had',
+    scenario: recoveryScenarioOf(5403970),
+  },
+  {
+    name: 'an erased event was read again, and its entry hid that its id was used',
+    scenario: recoveryScenarioOf(5404485),
+  },
+  {
+    name: 'a repair took a new row for an unsettled event that had expired without its row',
+    scenario: recoveryScenarioOf(5405397),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
