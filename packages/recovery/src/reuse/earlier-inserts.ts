@@ -168,7 +168,7 @@ async function recordedInsert(
   recorded: RecordedEntry,
   event: OutboxEvent,
 ): Promise<Insert> {
-  const needsType = wasUndeliverable(recorded) && isFromTable(event);
+  const needsType = wasUndeliverable(recorded) && (isFromTable(event) || isFromTable(recorded));
   const entry = { ...recorded, content: needsType ? await contentOf(records, recorded) : null };
   const [{ notes, stream }, spans] = [records, records.spans()];
   const span = spans.find(({ id }) => id === entry.span);

@@ -108,6 +108,10 @@ export const reusedIds: readonly Found[] = [
     name: 'a repair took a new row for an unsettled event that had expired without its row',
     scenario: recoveryScenarioOf(5405397),
   },
+  {
+    name: 'an id came again just after a repair had read its row without a key',
+    scenario: recoveryScenarioOf(5412475),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
