@@ -93,9 +93,10 @@ describe.each(releases('postgres-rebuilds'))('rebuilds of release %s', (release)
       await golden.db.run("update outbox set k = 'v' where id = 2");
       // A key stamp shows which row it is. Without one, the list only shows that some row has a new key.
       const hasStamps = release !== 'eaeb910' && release !== '2775013';
-      expect(await verified(golden)).toMatchObject(
-        hasStamps ? { missing: 2, doubts: [] } : { missing: 1, doubts: [{ code: 'reused-ids' }] },
-      );
+      expect(await verified(golden)).toMatchObject({
+        missing: hasStamps ? 2 : 1,
+        doubts: [{ code: 'reused-ids' }],
+      });
     });
 
     test('its expired keys and its checksums of JSON decide which keys can be rebuilt', async () => {

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { crc32 } from 'node:zlib';
 import type { HistorySpan, IdListStore } from '@strandline/core';
 import { UNKNOWN_KEY, type CompleteHistory } from '@strandline/delivery';
 import type { ListOf } from '../ledger/ledger.js';
@@ -57,23 +58,47 @@ export async function expiredAmong(
   keys: ReadonlySet<string>,
 ): Promise<Set<string> | null> {
   const [wanted, found] = [new Set([...keys].map(digestOf)), new Set<string>()];
+  const isKnown = await visitDigests(address, (digest) => wanted.has(digest) && found.add(digest));
+  return isKnown ? new Set([...keys].filter((key) => found.has(digestOf(key)))) : null;
+}
+
+/** False only for a key that has had no event expire. */
+export type KeyFilter = (key: string) => boolean;
+
+/**
+ * Reads the list into a Bloom filter of 8 MiB with one hash, for a caller that asks about the keys of a whole table.
+ * With a million listed keys, 1.5% of the other keys are false positives.
+ */
+export async function readKeyFilter(address: ListAddress): Promise<KeyFilter> {
+  const bits = new Uint8Array(2 ** 23);
+  const bitOf = (digest: string): number => crc32(digest) % (8 * bits.length);
+  const isKnown = await visitDigests(address, (digest) => {
+    const bit = bitOf(digest);
+    bits[bit >> 3] = (bits[bit >> 3] ?? 0) | (1 << (bit & 7));
+  });
+  const isSet = (bit: number): boolean => ((bits[bit >> 3] ?? 0) & (1 << (bit & 7))) !== 0;
+  return (key) => !isKnown || isSet(bitOf(digestOf(key)));
+}
+
+/** Returns false if the list may lack keys. */
+async function visitDigests(address: ListAddress, visit: (digest: string) => unknown): Promise<boolean> {
   const { lists, store, pipeline } = address;
   for (let attempt = 1; attempt <= ATTEMPTS; attempt += 1) {
     const notes = await HistoryNotes.read(lists, pipeline);
     const spans = (await store.state(pipeline))?.spans ?? [];
-    if (isUnexpired(spans)) return new Set();
+    if (isUnexpired(spans)) return true;
     const note = latestNote(notes);
-    if (note === null) return null;
+    if (note === null) return false;
     if (!isCurrent(note, notes, spans)) continue;
     const unknown = digestOf(UNKNOWN_KEY);
     for await (const digests of pagesOf(notes, note)) {
       // An event without a key may have got any key since.
-      if (digests === null || digests.includes(unknown)) return null;
-      for (const digest of digests) if (wanted.has(digest)) found.add(digest);
+      if (digests === null || digests.includes(unknown)) return false;
+      for (const digest of digests) visit(digest);
     }
-    return new Set([...keys].filter((key) => found.has(digestOf(key))));
+    return true;
   }
-  return null;
+  return false;
 }
 
 export function digestsOf({ all }: HistoryNotes, { list }: ExpiredKeysNote): ListOf<typeof EXPIRED_DIGESTS> {

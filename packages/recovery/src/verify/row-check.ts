@@ -1,6 +1,8 @@
 import {
   isReusableId,
   isUndeliverable,
+  keyChecksumOf,
+  UNDELIVERABLE_CHECKSUM,
   recordedTimeOf,
   type DeadLetter,
   type HistoryEntry,
@@ -23,6 +25,7 @@ import {
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { asAccepted, changedChecksumOf, recordsOfId, wasUndeliverable } from '../history/entries.js';
 import { erasedRecords, withoutErased } from '../history/erasure-marks.js';
+import { readKeyFilter, type KeyFilter } from '../history/expired-keys.js';
 import type { Step } from '../history/sequence.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
@@ -84,6 +87,7 @@ export class RowCheck {
   /** The keys with a recorded event that a repair will repeat. */
   readonly #repairedKeys = new Set<string>();
   #unsettled: ReadonlySet<string> = new Set();
+  #mayHaveExpired: KeyFilter | null = null;
   readonly #isOutdated: ReturnType<typeof outdatedBy>;
 
   constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[], lost: LostLog | null) {
@@ -328,8 +332,22 @@ export class RowCheck {
       const gone = some.filter((_, index) => rows[index] === null);
       this.counts.gone += (await withoutErased(history, pipeline, gone)).length;
       found.push(...(await this.#fitting(some, rows)));
+      for (const [index, record] of some.entries()) await this.#checkUnstamped(record, rows[index] ?? null);
     }
     return found;
+  }
+
+  /** An id that expired under an earlier release has no key. Its row is in doubt if no event of the row's key has ever expired. */
+  async #checkUnstamped({ stamp, checksum }: RememberedId, row: OutboxEvent | null): Promise<void> {
+    if (stamp !== undefined || row === null || !isReusableId(row.id) || this.counts.outdated !== undefined)
+      return;
+    // The list has no unordered keys, and an undeliverable row may have got its key since.
+    if (checksum === UNDELIVERABLE_CHECKSUM || isUndeliverable(row) || keyChecksumOf(row.key) === 0) return;
+    if (this.#mayHaveExpired?.(row.key) === true) return;
+    const { lists, history: store, pipeline } = this.#context;
+    // The id may have expired since the list was last read.
+    this.#mayHaveExpired = await readKeyFilter({ lists, store, pipeline });
+    if (!this.#mayHaveExpired(row.key)) this.counts.outdated = row.id;
   }
 
   /** The records whose rows, at the same index, exist and do not differ from them, or were accepted by an operator. */
