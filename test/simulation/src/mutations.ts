@@ -784,8 +784,8 @@ const recovery: readonly Mutation[] = [
   {
     name: 'a fenced checkpoint is taken for a stored one',
     file: 'delivery/checkpoint/checkpointer.js',
-    line: "identity, watermark })) === 'fenced')",
-    becomes: "identity, watermark })) === 'never')",
+    line: "})) === 'fenced')",
+    becomes: "})) === 'never')",
   },
   {
     name: 'settled events need no checkpoint',
