@@ -1,8 +1,10 @@
 import {
   advise,
+  asSentence,
   givingUp,
   identityKey,
   needsStore,
+  REPAIR_STEPS,
   strandline,
   StrandlineError,
   UNCHECKED_SERVERS,
@@ -25,7 +27,7 @@ import {
 import { LogDoubts } from '../coverage/log-doubts.js';
 import { listsOf } from '../history/notes.js';
 import { writeRepairRecord } from '../repair/record.js';
-import { addToProblem } from '../support/add-to-problem.js';
+import { addToProblem, setRemedy } from '../support/add-to-problem.js';
 import { asGap, isUnproven, refuteLog } from './change-of-server.js';
 import { Comparison, type Compared } from './comparison.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from './context.js';
@@ -203,6 +205,8 @@ export class OnGap {
       const comparison = new Comparison(refuted);
       try {
         const compared = await comparison.run(undefined);
+        // A reader's own remedy is for a replay, and would skip the gap.
+        if (gap !== null) setRemedy(gap, asSentence(REPAIR_STEPS));
         if (compared.report.gap !== null) await this.#approve(refuted, error, compared);
       } finally {
         await comparison.close();
