@@ -29,16 +29,20 @@ export function readBoundary(
   recorded: Boundaries,
 ): Promise<Boundary | null> {
   const { table, outbox } = mapped;
-  return boundaryOf({ table: table.label, known: orderOf(mapped) }, recorded, async (counter, limit) => {
-    if (counter.toLowerCase() === outbox.id.toLowerCase()) return 0n;
-    const indexes = (await readIndexes(sql, [table])).flat();
-    if (indexes.some(({ name, columns }) => name === 'PRIMARY' && columns.includes(counter))) return 0n;
-    const column = quoteName(counter);
-    const where = `${column} > 0 and ${column} < ${limit}`;
-    const [row] = await queryRows(
-      sql,
-      `select max(${column}) as highest from ${quoteTable(table)} where ${where}`,
-    );
-    return BigInt(row?.['highest'] ?? 0);
-  });
+  return boundaryOf(
+    { table: table.label, known: orderOf(mapped) },
+    recorded,
+    async (counter, limit, isAdded) => {
+      if (!isAdded && counter.toLowerCase() === outbox.id.toLowerCase()) return 0n;
+      const indexes = isAdded ? [] : (await readIndexes(sql, [table])).flat();
+      if (indexes.some(({ name, columns }) => name === 'PRIMARY' && columns.includes(counter))) return 0n;
+      const column = quoteName(counter);
+      const where = `${column} > 0 and ${column} < ${limit}`;
+      const [row] = await queryRows(
+        sql,
+        `select max(${column}) as highest from ${quoteTable(table)} where ${where}`,
+      );
+      return BigInt(row?.['highest'] ?? 0);
+    },
+  );
 }

@@ -88,7 +88,10 @@ export class MysqlOutboxSession implements OutboxSession {
     const isCounted = basis === 'counter' && (boundary?.upTo ?? 0n) === 0n;
     const order = isCounted ? columns : [...new Set([...columns, ...proposed, id])];
     this.order = order.join(', ');
-    this.#orderBy = order.map((name) => sortTerm(name, quoteName(name), boundary)).join(', ');
+    // No column follows the id, so it also sorts the rows that are older than the counter.
+    this.#orderBy = order
+      .map((name) => sortTerm(name, quoteName(name), name === id ? null : boundary))
+      .join(', ');
   }
 
   async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {

@@ -107,7 +107,8 @@ export class PostgresOutboxSession implements OutboxSession {
       const { typeName = '', isNullable = false } =
         facts.columns.find((column) => column.name === name) ?? {};
       const sqlName = quoteName(name) + (UNSORTABLE.test(typeName) ? '::text' : '');
-      const term = sortTerm(name, sqlName, boundaries?.get(facts.name));
+      // No column follows the id, so it also sorts the rows that are older than the counter.
+      const term = sortTerm(name, sqlName, name === outbox.id ? null : boundaries?.get(facts.name));
       return isNullable || term !== sqlName ? `${term} nulls first` : term;
     });
     this.order = names.join(', ') || 'storage';

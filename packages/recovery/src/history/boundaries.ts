@@ -8,7 +8,8 @@ import { BOUNDARIES } from '../ledger/records.js';
  * A counter orders only the rows that were inserted after it was added. The migration numbers the others too: MySQL by their primary
  * key, and Postgres as they are stored. Neither the rows nor the catalog need show where that ended. But whatever tool has added the
  * column, a row that is inserted after we have seen it gets a higher value than any that we saw. So the highest value at the first
- * sight is recorded as the counter's boundary.
+ * sight is recorded as the counter's boundary. A table without a counter is recorded too, because an id or a primary key that becomes one
+ * looks as if it had always been.
  */
 
 type Request = Omit<LogReaderRequest, 'from'>;
@@ -21,7 +22,9 @@ export async function recordedBoundaries(
   pipeline: string,
 ): Promise<Boundaries> {
   const items = await new PagedList(lists, pipeline, BOUNDARIES).items(1);
-  return new Map(items.map(([table, counter, upTo]) => [table, { counter, upTo: BigInt(upTo) }]));
+  return new Map(
+    items.map(([table, counter, upTo]) => [table, counter === '' ? null : { counter, upTo: BigInt(upTo) }]),
+  );
 }
 
 /** Makes the reader sort by the boundaries, and returns them. */
@@ -53,9 +56,7 @@ export async function recordBoundaries(
   request: Request,
 ): Promise<boolean> {
   const itemsOf = (boundaries: Boundaries): (readonly [string, string, string])[] =>
-    [...boundaries].flatMap(([table, one]) =>
-      one === null ? [] : [[table, one.counter, String(one.upTo)] as const],
-    );
+    [...boundaries].map(([table, one]) => [table, one?.counter ?? '', String(one?.upTo ?? 0n)] as const);
   const recorded = await recordedBoundaries(lists, request.pipeline);
   const outbox = await source.outbox?.(request);
   try {

@@ -288,7 +288,7 @@ export type Undelivered = NonNullable<HorizonState['undelivered']>;
 export type Horizon = NonNullable<HorizonState['horizon']>;
 
 /**
- * One page with each table that has a counter, its name, and its boundary. See `history/boundaries.ts`. It has no note, so that it
+ * One page with each table, its counter's name or '', and its boundary. See `history/boundaries.ts`. It has no note, so that it
  * costs no reader of the notes. `setup` and the owner, 0.8.0.
  */
 export const BOUNDARIES = kind('boundaries', { item: json(z.tuple([text, text, integer])) });

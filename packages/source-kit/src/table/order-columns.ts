@@ -45,19 +45,22 @@ export async function orderedRows(ordered: OrderedTable, ids: readonly string[])
 /**
  * `OutboxReader.boundaries` for one table.
  *
- * @param highest finds the highest value below a limit that a migration may have given to an older row, or 0
+ * @param highest finds the highest value below a limit that a migration may have given to an older row, or 0. With `isAdded`, the table
+ *   is known to be older than the counter, whatever the catalog suggests.
  */
 export async function boundaryOf(
-  { table, known: { counter } }: Pick<OrderedTable, 'table' | 'known'>,
+  { table, known: { basis, columns, counter } }: Pick<OrderedTable, 'table' | 'known'>,
   recorded: Boundaries,
-  highest: (counter: string, limit: string) => Promise<bigint>,
+  highest: (counter: string, limit: string, isAdded: boolean) => Promise<bigint>,
 ): Promise<Boundary | null> {
   if (counter === null) return null;
   const earlier = recorded.get(table);
-  if (earlier?.counter !== counter) return { counter, upTo: await highest(counter, String(FIRST_INSERT)) };
+  if (earlier?.counter === counter && earlier.upTo === 0n) return earlier;
+  // `snapshotOrder` vouches for the values that an id had before it became a counter.
+  const isAdded = earlier !== undefined && !(basis === 'snapshotOrder' && columns[0] === counter);
+  const now = await highest(counter, String(FIRST_INSERT), isAdded);
   // The values start over after a `TRUNCATE`.
-  const now = earlier.upTo === 0n ? 0n : await highest(counter, String(FIRST_INSERT));
-  return { counter, upTo: now < earlier.upTo ? now : earlier.upTo };
+  return { counter, upTo: earlier?.counter === counter && earlier.upTo < now ? earlier.upTo : now };
 }
 
 /** The term of an `ORDER BY` for a column. It is NULL in the rows that may be older than a counter. */
