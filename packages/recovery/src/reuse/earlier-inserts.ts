@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import {
   identityKey,
+  isUndeliverable,
   UNDELIVERABLE_CHECKSUM,
   type HistoryEntry,
   type HistorySpan,
@@ -117,6 +118,11 @@ export async function earlierInserts(
       if (first === undefined || (kept.length === 1 && first.reuse === undefined && timeOf(first) <= until))
         inserts[0] = { ...(first ?? insertBefore(until)), isGone: true };
     }
+    // Any row fits a record that has neither key nor content. If others have changed, a repeat is safer than a dropped event.
+    if (plan?.hasChanged === true && !isUndeliverable(event))
+      for (const [index, one] of inserts.entries())
+        if (one.checksum === UNDELIVERABLE_CHECKSUM && one.stamp?.keyChecksum === 0)
+          inserts[index] = { ...one, isGone: true };
     const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
     // The row may have been updated since its repair has compared it with the history.
     const hasFitted = recorded.has(id) && plan?.hasNoReuse === true;

@@ -112,6 +112,10 @@ export const reusedIds: readonly Found[] = [
     name: 'an id came again just after a repair had read its row without a key',
     scenario: recoveryScenarioOf(5412475),
   },
+  {
+    name: 'the ids started over, and a new row had the id and type of a dead letter without a key',
+    scenario: recoveryScenarioOf(5500474),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
