@@ -240,8 +240,10 @@ export class OffsetOperations implements OffsetClient {
   ): Promise<OffsetMove> {
     const checked = by === null || state === null ? {} : await this.#checkLog(by.watermark, state);
     const isLost = await isStoreLost(this.#config);
+    // After a restore of either store, a start would resume at the checkpoint.
+    const { offset, behind } = await loadProgress(this.#config);
     const move = {
-      ...moveOf(read, by, state),
+      ...moveOf(behind === null ? read : offset, by, state),
       ...checked,
       ...(isLost && { givesUpDeadLetters: true as const }),
     };
