@@ -2,7 +2,7 @@ import { sourceKinds, type DatabaseKind } from '@strandline/test-kit';
 import { cpSync } from 'node:fs';
 import { afterAll, describe, expect, test } from 'vitest';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
-import { VerifyProject } from '../shared/verify-project.js';
+import { insertOf, VerifyProject } from '../shared/verify-project.js';
 
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
@@ -31,6 +31,20 @@ describe.each(sourceKinds)('on %s', (kind) => {
     cpSync(backup, offsets, { recursive: true });
     await app.deliver([10]);
     expect(app.handled()).toEqual(['1', '4', '7', '10']);
+  });
+
+  test('a move on a restored offset store is described from the checkpoint', async () => {
+    await using app = await project(kind);
+    const [offsets, backup] = [app.folder.file('offsets'), app.folder.file('backup')];
+    await app.deliver([1]);
+    cpSync(offsets, backup, { recursive: true });
+    await app.deliver([4]);
+    const { stdout } = await app.command('offsets show --json');
+    const { watermark } = (JSON.parse(stdout) as { offset: { watermark: string } }).offset;
+    app.loseOffset();
+    cpSync(backup, offsets, { recursive: true });
+    const moved = await app.command(`offsets set ${watermark} --yes --json`);
+    expect(JSON.parse(moved.stdout)).toMatchObject({ from: watermark, direction: 'none' });
   });
 
   test('after a late repair, no replay, rebuild or move back passes a wrong order off as right', async () => {
@@ -72,4 +86,20 @@ describe.each(sourceKinds)('on %s', (kind) => {
     expect((await run('rebuild')).code).toBe(0);
     expect(app.handled('k1').slice(-4)).toEqual(['1', '4', '7', '10']);
   });
+});
+
+test('a row that bypassed the binlog does not pass the older events that wait in it', async () => {
+  await using app = await project('mysql');
+  await using unlogged = await app.session();
+  await unlogged.query('set sql_log_bin = 0');
+  await app.deliver([1]);
+
+  await unlogged.query(insertOf([2], 'a'));
+  await app.insert([3], 'a');
+  expect(await app.verify()).toMatchObject({ ids: ['2'], risks: [] });
+  await app.insert([4, 5], 'b');
+  await unlogged.query(insertOf([6], 'b'));
+  expect((await app.command('verify --repair')).stderr).toContain('CLI_CONFIRMATION');
+  expect((await app.command('verify --repair --yes')).code).toBe(0);
+  expect(app.handled('b')).toEqual(['4', '5', '6']);
 });

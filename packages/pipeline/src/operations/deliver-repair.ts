@@ -70,15 +70,16 @@ export async function deliverRepair(
   return { rows, settled, state };
 }
 
-/**
- * Owns the pipeline until the events before a gap in the log have settled, as a start would. Throws if one that a repair could not
- * deliver is still waiting.
- */
-export async function deliverUpToGap(config: PipelineConfig, context: VerifyContext): Promise<void> {
+/** Owns the pipeline as a start would, until the log has settled up to a gap or its present end. */
+export async function deliverLog(config: PipelineConfig, context: VerifyContext): Promise<void> {
   const { recovery, outbox, signal, log } = context;
-  log.info({}, 'delivering the events that precede the gap from the log');
+  log.info({}, 'delivering the events that precede the repair from the log');
   const end = await outbox.logEnd();
   const read = { isOver: false };
+  const endReading = (): Promise<never> => {
+    read.isOver = true;
+    return new Promise<never>(() => undefined);
+  };
   const upToGap = (stream: SourceStream): SourceStream =>
     overlay(stream, {
       async *read(options) {
@@ -86,13 +87,12 @@ export async function deliverUpToGap(config: PipelineConfig, context: VerifyCont
         try {
           for await (const batch of stream.read(options)) {
             yield batch;
-            read.isOver ||= batch.passed !== null && stream.compare(batch.passed, end) >= 0;
+            if (batch.passed !== null && stream.compare(batch.passed, end) >= 0) await endReading();
           }
         } catch (error) {
           if (recovery.gapOf(error) === null) throw error;
-          read.isOver = true;
           // The error would end the session after `drainTimeout`, and before any retry.
-          await new Promise<never>(() => undefined);
+          await endReading();
         }
       },
     });
@@ -110,6 +110,11 @@ export async function deliverUpToGap(config: PipelineConfig, context: VerifyCont
   signal.throwIfAborted();
   // The source refuses to open at the gap if another process has delivered the events meanwhile.
   if (failure !== null && recovery.gapOf(failure) === null) throw failure as unknown;
+}
+
+/** Like `deliverLog`, but throws if an event that a repair could not deliver is still waiting. */
+export async function deliverUpToGap(config: PipelineConfig, context: VerifyContext): Promise<void> {
+  await deliverLog(config, context);
   const event = await findOnlyInLog(context);
   if (event === null) return;
   throw new PipelineError(

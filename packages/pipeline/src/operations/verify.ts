@@ -53,7 +53,7 @@ import {
   type VerifyOptions,
   type VerifyReport,
 } from '@strandline/recovery';
-import { deliverRepair, deliverUpToGap, type Delivery } from './deliver-repair.js';
+import { deliverLog, deliverRepair, deliverUpToGap, type Delivery } from './deliver-repair.js';
 import { activeReports, mustNotRun, type IsHarmless } from './offsets.js';
 import { findStartRefusal, isRefusedLogin } from './start-refusal.js';
 import {
@@ -72,10 +72,12 @@ const POLL = 250;
 const DECLARE_MOVE = advise`run ${strandline('verify', '--repair', '--failover')}, which records the move without a comparison.`;
 const MOVE_RISK = 'The repair moves the pipeline here, and stops it there.';
 
-type Approval = Pick<Parameters<PlanRequest['approve']>[0], 'report' | 'orderProblem'>;
+type Approval = Pick<Parameters<PlanRequest['approve']>[0], 'report' | 'orderProblem' | 'hasOlderInLog'>;
 
 /** Ends the planning of a repair, which begins again when the events before its gap are delivered. */
 class EventsBeforeGap extends Error {}
+/** The same for a log without a gap, whose events are older than missing rows of their keys. */
+class OlderEvents extends Error {}
 
 /** `verify` and `repair`. Both end when the pipeline stops. */
 export class VerifyOperations {
@@ -249,7 +251,10 @@ export class VerifyOperations {
       reviewed = risks.join();
     };
     let isOrderAccepted = false;
-    const approve = async ({ report, orderProblem }: Approval, isAgain: boolean): Promise<void> => {
+    const approve = async (
+      { report, orderProblem, hasOlderInLog }: Approval,
+      isAgain: boolean,
+    ): Promise<void> => {
       // The second comparison also has the rows that were committed since the first.
       if (isAgain && orderProblem !== null && !isOrderAccepted) await confirm(report);
       if (isAgain) return;
@@ -263,6 +268,7 @@ export class VerifyOperations {
       await mustNotRun(this.#context, isHarmless);
       if (!hasReadLog && report.gap?.kind === 'unusable' && (await hasEventsBeforeGap(context)))
         throw new EventsBeforeGap();
+      if (!hasReadLog && hasOlderInLog) throw new OlderEvents();
     };
     // Planning writes to the SQL store, which is production's if this is a copy. A comparison that only reads therefore comes first.
     if (move.length > 0 && isStoreShared === true)
@@ -276,14 +282,16 @@ export class VerifyOperations {
         return planRepair({ ...locked, refuted }, { ...options, onMissing, approve, ...ofStore });
       });
     const { at, ...plan } = await planWith(options.onMissing).catch(async (error: unknown) => {
-      if (!(error instanceof EventsBeforeGap)) throw error;
-      await deliverUpToGap(this.#config, context);
+      if (error instanceof EventsBeforeGap) await deliverUpToGap(this.#config, context);
+      else if (error instanceof OlderEvents) await deliverLog(this.#config, context).catch(unlessDoubt);
+      else throw error;
       hasReadLog = true;
       return planWith(undefined);
     });
     // The move is recorded last, because a copy looks the same until the operator has confirmed it.
     if (move.length > 0) {
-      if (!(isApproved as boolean)) await approve({ report: plan.found, orderProblem: null }, false);
+      if (!(isApproved as boolean))
+        await approve({ report: plan.found, orderProblem: null, hasOlderInLog: false }, false);
       await environment?.move();
     }
     const planned = { ...plan, found: withPasteable(plan.found, context.pipeline) };
@@ -342,6 +350,11 @@ function withDoubt(report: VerifyReport, doubt: Standing['doubt']): VerifyReport
   if (doubt === null || doubt.kind === 'unfinished') return report;
   const doubts = [...report.doubts, { code: 'other-environment' as const, problem: problemOf(doubt.error) }];
   return { ...report, doubts, verdict: verdictOf(report.verdict === 'missing', doubts) };
+}
+
+/** Delivery stops where the log may lack rows, which is the place of the repair. */
+function unlessDoubt(error: unknown): void {
+  if (!(error instanceof StrandlineError) || error.code !== 'PIPELINE_LOG_DOUBT') throw error;
 }
 
 function refuseRisks({ gap, risks }: VerifyReport): void {

@@ -145,6 +145,15 @@ export class RowOrder {
     this.#ofPair ??= problemOf(one, other) && problemOf(other, one);
   }
 
+  /** Whether the first row is known to be older than the second. Null if their order is unknown. */
+  precedes(tables: readonly OrderedRows[], first: string, second: string): boolean | null {
+    for (const table of tables) {
+      const [one, other] = [this.#rankOf(table, first), this.#rankOf(table, second)];
+      if (one !== undefined && other !== undefined && one !== other) return one < other;
+    }
+    return null;
+  }
+
   /** Takes the next row. Returns why its order is unknown, or null. */
   add(table: Table, { id, key, values }: Row & { readonly values: OrderValues }): string | null {
     if (key === null || key.startsWith('unordered:')) return null;

@@ -1,9 +1,11 @@
 import { isUndeliverable, type OutboxEvent } from '@strandline/core';
-import { AlreadySettled, inLog } from '@strandline/delivery';
+import { AlreadySettled, inLog, ROWS_PER_QUERY } from '@strandline/delivery';
+import type { RowOrder } from '../coverage/row-order.js';
 import { checksumOf } from '../history/entries.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import { loadOffset, type VerifyContext } from './context.js';
+import type { MissingRow } from './report.js';
 
 /*
  * A gap can lie ahead of the offset. Suppose that the events 1 and 2 wait in the log when a migration recreates the outbox, and row 3
@@ -27,6 +29,45 @@ export async function findOnlyInLog(context: VerifyContext): Promise<OutboxEvent
     }
   }
   return null;
+}
+
+/** A missing row that may be newer than an unsettled event of its key. */
+export interface EarlyRow {
+  readonly id: string;
+  /** False if their order is unknown. */
+  readonly isNewer: boolean;
+}
+
+/**
+ * Without a gap, a row has bypassed the log at an unknown time. If the events 1 and 2 wait in the log and row 3 is missing, a repair
+ * would deliver 3 first. This compares each key's last missing row with its first unsettled event.
+ */
+export async function findEarlyRow(
+  context: VerifyContext,
+  missing: AsyncIterable<readonly MissingRow[]>,
+  order: RowOrder,
+): Promise<EarlyRow | null> {
+  const last = new Map<string | null, string>();
+  for await (const rows of missing) for (const { id, key } of rows) last.set(key, id);
+  let found: EarlyRow | null = null;
+  for await (const events of unsettledEvents(context)) {
+    const pairs: (readonly [row: string, event: string])[] = [];
+    for (const { id, key } of events.filter((event) => !isUndeliverable(event))) {
+      const row = last.get(key);
+      if (row !== undefined) pairs.push([row, id]);
+      last.delete(key);
+    }
+    while (pairs.length > 0) {
+      const some = pairs.splice(0, ROWS_PER_QUERY / 2);
+      const tables = await context.outbox.orderValues(some.flat());
+      for (const [id, event] of some) {
+        const isOlder = order.precedes(tables, id, event);
+        if (isOlder === false) return { id, isNewer: true };
+        if (isOlder === null) found ??= { id, isNewer: false };
+      }
+    }
+  }
+  return found;
 }
 
 function isRowOf(event: OutboxEvent, row: OutboxEvent | null = null): boolean {

@@ -24,6 +24,7 @@ import { verdictOf } from '../coverage/coverage.js';
 import { applyBoundaries } from '../history/boundaries.js';
 import { NAME_THE_ORDER, RowOrder } from '../coverage/row-order.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
+import { findEarlyRow } from './before-gap.js';
 import type { CheckProgress } from './check-progress.js';
 import { loadBaseline, loadOffset, unavailable, type VerifyContext } from './context.js';
 import { otherAddress } from './gap-remedy.js';
@@ -62,8 +63,10 @@ export interface Compared {
   readonly gapDoubts: readonly Doubt[];
   /** Why a new server's log may omit rows, although it has no gap and no row was found missing. */
   readonly serverDoubt: Doubt | null;
-  /** Whether a missing row may be older than a recorded event of its key. */
+  /** Whether a missing row may be older than a recorded event of its key, or newer than an unread one. */
   readonly isLate: boolean;
+  /** Whether the log has no gap, and an unsettled event in it is known to be older than a missing row of its key. */
+  readonly hasOlderInLog: boolean;
   /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
   readonly orderProblem: string | null;
 }
@@ -292,7 +295,7 @@ export class Comparison {
   }
 
   async #judge(
-    { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, isRetyped, late, counts }: Read,
+    { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, isRetyped, late, boundaries, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
   ): Promise<Omit<Compared, 'orderProblem'>> {
     const context = this.#context;
@@ -305,6 +308,12 @@ export class Comparison {
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
       : { ...listed, unknown: 0 };
+    // The rows of a gap or a lost store precede the unread log, and the check of a new server plans no repair.
+    const mayBypass = !hasGap && context.isStoreLost !== true && this.#options.isStrict !== true;
+    const early =
+      mayBypass && missing.missing > 0 && counts.pending > 0
+        ? await findEarlyRow(context, this.missing(), new RowOrder(boundaries))
+        : null;
     const notes = await HistoryNotes.read(lists, pipeline);
     const hidden = await outbox.hiddenTables();
     const rows = this.#join.rows + (this.#recentRows?.older.rows ?? 0);
@@ -325,6 +334,7 @@ export class Comparison {
       hidden,
       check: this.#check,
       late: isUnknown ? null : late.example,
+      early: early?.id ?? null,
       // Pruning keeps the rows of a gap, so it is no reason to suspect a loss. The exception is a SQL store that has
       // gone back in time, because pruning may have relied on records that are now lost.
       looksEmptied:
@@ -363,7 +373,8 @@ export class Comparison {
       gap,
       risks: risksOf(findings, missing.missing),
     };
-    return { report, log, gaps, gapDoubts: ofGaps, isLate: findings.late !== null, serverDoubt };
+    const [isLate, hasOlderInLog] = [findings.late !== null || early !== null, early?.isNewer === true];
+    return { report, log, gaps, gapDoubts: ofGaps, isLate, hasOlderInLog, serverDoubt };
   }
 
   /** After `run`: the missing rows as they are now, in the order of the scan. */

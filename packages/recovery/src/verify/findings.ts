@@ -33,6 +33,8 @@ export interface Findings {
   readonly hasRowsWithoutId: boolean;
   /** The id of a missing row that may be older than delivered events of its key. */
   readonly late: string | null;
+  /** The id of a missing row that may be newer than events of its key that wait in the log. */
+  readonly early: string | null;
   /** The number of missing rows that differ from their records. */
   readonly changed: number;
   /** The log does not continue the offset, and the SQL store has gone back in time, with the history. */
@@ -112,7 +114,19 @@ export function gapDoubts({
 }
 
 export function risksOf(
-  { gap, isKept, late, changed, isRetyped, hidden, abandonsStart, check, hasGoneBack, savedFrom }: Findings,
+  {
+    gap,
+    isKept,
+    late,
+    early,
+    changed,
+    isRetyped,
+    hidden,
+    abandonsStart,
+    check,
+    hasGoneBack,
+    savedFrom,
+  }: Findings,
   missing: number,
 ): readonly string[] {
   const risks: readonly (string | false)[] = [
@@ -128,6 +142,8 @@ export function risksOf(
       'It gives up the rest of the startFrom history, and with it the commit order and the events whose rows are gone. To keep both, clear the projection and start the pipeline under a new name instead.',
     hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,
     late !== null && `It may deliver rows after newer events of their keys, such as row ${late}.`,
+    early !== null &&
+      `It may deliver rows out of order with events of their keys that wait in the log, such as row ${early}.`,
     typeof check?.unsure === 'string' &&
       missing > 0 &&
       `It may deliver rows before earlier ones of their keys, which it leaves out. ${unsureRows(check.unsure).problem}`,

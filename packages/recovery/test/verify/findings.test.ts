@@ -25,6 +25,7 @@ const NOTHING: Findings = {
   abandonsStart: false,
   hasRowsWithoutId: false,
   late: null,
+  early: null,
   changed: 0,
   hasGoneBack: false,
   savedFrom: null,
