@@ -1,5 +1,6 @@
 import type { Offset, OffsetChange } from '@strandline/core';
 import { storedAs } from '../config/config.js';
+import { withRecords } from '../support/progress.js';
 import { checkpointEpoch, checkpointsOf, loadProgress, type ProgressConfig } from './progress.js';
 
 /*
@@ -17,8 +18,11 @@ export async function saveMove(
   read: Offset | null,
   by: OffsetChange | null,
 ): Promise<'replaced' | 'changed'> {
-  const current = await withEpochOfCheckpoint(config, read);
-  return current === 'changed' ? current : config.offsets.replace(storedAs(config), current, by);
+  const owner = (await checkpointsOf(config)?.load(storedAs(config))) ?? null;
+  const current = await withEpochOfCheckpoint(config, read, checkpointEpoch(owner));
+  if (current === 'changed') return current;
+  const change = by && { ...by, identity: withRecords(by.identity, { movedFrom: owner?.checkpoint?.id }) };
+  return config.offsets.replace(storedAs(config), current, change);
 }
 
 /**
@@ -28,9 +32,9 @@ export async function saveMove(
 async function withEpochOfCheckpoint(
   config: ProgressConfig,
   read: Offset | null,
+  epoch: number,
 ): Promise<Offset | null | 'changed'> {
   const name = storedAs(config);
-  const epoch = checkpointEpoch((await checkpointsOf(config)?.load(name)) ?? null);
   if ((read?.epoch ?? 0) >= epoch) return read;
   const { saved, offset } = await loadProgress(config);
   if (saved?.epoch !== read?.epoch || saved?.revision !== read?.revision) return 'changed';

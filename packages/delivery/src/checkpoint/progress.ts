@@ -126,7 +126,7 @@ async function serverFor(config: ProgressConfig, { identity }: OffsetChange): Pr
   return recordsOf(identity).ahead === undefined ? null : ((await checkpointsOf(config)?.server?.()) ?? null);
 }
 
-/** Whether the offset names a checkpoint, and the SQL store has none at all. */
+/** Whether the offset shows that there was a checkpoint, and the SQL store has none at all. */
 export function hasLostStore({ behind, owner }: SavedProgress): boolean {
   return behind === 'SQL store' && (owner?.checkpoint ?? null) === null;
 }
@@ -154,6 +154,7 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
  * | (no offset)      | no owner                        | the first start                        | nowhere    |         |              |
  * | (no offset)      | an owner                        | the offset is lost                     | checkpoint | none    | offset store |
  * | no checkpoint    | a later owner's                 | a restore has brought back an old move | checkpoint | none    | offset store |
+ * | no checkpoint    | no owner, but had one at a move | it was lost since that move            | offset     | kept    | SQL store    |
  * | no checkpoint    | anything else                   | an operator, a repair or 0.2.0 set it  | offset     | kept    |              |
  * | checkpoint A     | A                               | the normal case                        | offset     | kept    |              |
  * | checkpoint A     | B, written directly after A     | a crash between the two writes         | checkpoint | kept    |              |
@@ -162,11 +163,11 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
  * | checkpoint A     | none, and a later owner than A's | 0.2.0 has claimed, which removes it   | offset     | kept    |              |
  * | checkpoint A     | none, and no such owner         | it is empty, or another database       | offset     | kept    | SQL store    |
  *
- * `requireProgress` refuses the last row. In the second, an owner that has no checkpoint gives no position. The third row is why a
+ * `requireProgress` refuses the fourth row and the last. In the second, an owner that has no checkpoint gives no position. The third row is why a
  * move applies once: see `move.ts`. It also fits an offset from before the pipeline had a SQL store.
  */
 export function progressOf(saved: Offset | null, owner: StoredOwner | null): SavedProgress {
-  const named = recordsOf(saved?.identity ?? {}).checkpoint;
+  const { checkpoint: named, movedFrom } = recordsOf(saved?.identity ?? {});
   const checkpoint = owner?.checkpoint ?? null;
   const found = { saved, owner, offset: saved };
   if (saved === null) {
@@ -174,6 +175,7 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     return { ...found, offset: checkpoint && atCheckpoint(checkpoint, owner.epoch), behind: 'offset store' };
   }
   if (named === undefined) {
+    if (movedFrom !== undefined && owner === null) return { ...found, behind: 'SQL store' };
     if (!isSuperseded(saved, owner)) return { ...found, behind: null };
     // A claim raises the epoch. It stores an id that is older than any, so that the offset still shows its age afterwards.
     const identity = withRecords(saved.identity, { checkpoint: checkpointId(0, 0) });

@@ -242,9 +242,10 @@ export async function withFits(
   return found;
 }
 
-/** An offset of this place names a checkpoint, unless an operator has set it or its pipeline had no SQL store. */
+/** An offset of this place names a checkpoint, unless an operator has set it while there was none, or its pipeline had no SQL store. */
 async function doubtOfOwnOffset(around: Surroundings, here: Here, own: FoundOffset): Promise<Doubt | null> {
-  if (recordsOf(own.identity).checkpoint === undefined)
+  const { checkpoint, movedFrom } = recordsOf(own.identity);
+  if ((checkpoint ?? movedFrom) === undefined)
     return own.scope === PLAIN && around.records.isBuiltIn ? ask.notSetUp(around) : null;
   const checkpoints: OperationCheckpoints | undefined = around.deadLetters.checkpoints;
   // A release before checkpoints removes the checkpoint when it claims the store.

@@ -19,7 +19,9 @@ import { decodePosition, type DecodedPosition } from './position.js';
 export interface Records {
   /** The id of the checkpoint that the offset relies on. An offset that an operator, a repair or an older release saved has none. */
   readonly checkpoint?: string | undefined;
-  /** The events that have settled since that checkpoint. */
+  /** In an offset that a move has saved: the checkpoint that the SQL store had then. It only serves to notice the loss of that store. */
+  readonly movedFrom?: string | undefined;
+  /** The events that have settled since the checkpoint. */
   readonly ahead?: Ahead | undefined;
   /** The pause and holds that the owner had applied. */
   readonly controls?: ControlsVersion | undefined;
@@ -79,6 +81,7 @@ export const SCOPE_FIELD = 'offsetScope';
 
 const FIELDS: readonly string[] = [
   'checkpoint',
+  'movedFrom',
   'ahead',
   'controls',
   'history',
@@ -115,6 +118,7 @@ export function recordsOf(identity: SourceIdentity): Records {
   const [revision = 0, entries = 0] = controls?.split(':').map(Number) ?? [];
   return {
     checkpoint,
+    movedFrom: identity['movedFrom'],
     ahead: ahead === undefined ? undefined : aheadOf(ahead),
     controls: controls === undefined ? undefined : { revision, entries },
     historyMark: history,
@@ -127,6 +131,7 @@ export function recordsOf(identity: SourceIdentity): Records {
 
 export function fieldsOf({
   checkpoint,
+  movedFrom,
   ahead,
   controls,
   historyMark,
@@ -155,6 +160,7 @@ export function fieldsOf({
     ...(isRenumbered !== undefined && { [RENUMBERED_FIELD]: isRenumbered ? 'yes' : 'no' }),
     ...(controls && { controls: `${String(controls.revision)}:${String(controls.entries)}` }),
     ...(checkpoint !== undefined && { checkpoint }),
+    ...(movedFrom !== undefined && { movedFrom }),
     ...(ahead && { ahead: JSON.stringify(ahead) }),
   };
 }
@@ -193,7 +199,7 @@ export function withRecords(identity: SourceIdentity, change: Records): SourceId
 
 /** Removes the reference to a checkpoint. An offset without it applies regardless of the store's checkpoint. */
 export function unbound(identity: SourceIdentity): SourceIdentity {
-  return withRecords(identity, { checkpoint: undefined, ahead: undefined });
+  return withRecords(identity, { checkpoint: undefined, movedFrom: undefined, ahead: undefined });
 }
 
 /** The identity for an offset that an operator puts in place of another. The pause, the holds, the dead letters and the last owner stay the same. */
