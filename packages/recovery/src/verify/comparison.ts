@@ -308,12 +308,14 @@ export class Comparison {
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
       : { ...listed, unknown: 0 };
-    // The rows of a gap or a lost store precede the unread log, and the check of a new server plans no repair.
-    const mayBypass = !hasGap && context.isStoreLost !== true && this.#options.isStrict !== true;
-    const early =
+    // The rows of a lost log or store precede the unread log, and the check of a new server plans no repair.
+    const mayBypass = gap === null && context.isStoreLost !== true && this.#options.isStrict !== true;
+    const found =
       mayBypass && missing.missing > 0 && counts.pending > 0
         ? await findEarlyRow(context, this.missing(), new RowOrder(boundaries))
         : null;
+    // The rows of an earlier gap precede it too, so only an order that contradicts this is a risk.
+    const early = hasGap && found?.isNewer !== true ? null : found;
     const notes = await HistoryNotes.read(lists, pipeline);
     const hidden = await outbox.hiddenTables();
     const rows = this.#join.rows + (this.#recentRows?.older.rows ?? 0);
@@ -373,7 +375,10 @@ export class Comparison {
       gap,
       risks: risksOf(findings, missing.missing),
     };
-    const [isLate, hasOlderInLog] = [findings.late !== null || early !== null, early?.isNewer === true];
+    const [isLate, hasOlderInLog] = [
+      findings.late !== null || early !== null,
+      !hasGap && early?.isNewer === true,
+    ];
     return { report, log, gaps, gapDoubts: ofGaps, isLate, hasOlderInLog, serverDoubt };
   }
 
