@@ -41,6 +41,18 @@ test.each([
   },
 );
 
+test('a repair that precedes that stop delivers the older events of the log first', async () => {
+  await using app = await Deployment.create(server, PARTITIONED);
+  app.options = { ...app.options, outbox: { ...MAPPING, snapshotOrder: ['id'] } };
+  await app.startWithRow();
+  await app.stop();
+  await app.sql(row(2), CREATE, STAGE, ATTACH, row(4));
+  await using operator = app.define();
+  await operator.repair({ review: () => undefined });
+  await app.start();
+  await app.delivers(1, 2, 3, 4);
+});
+
 test('an attached table is noticed in a table of outboxes', async () => {
   await using app = await Deployment.create(server, PARTITIONED);
   const { outbox: _, ...options } = app.options;
