@@ -69,7 +69,8 @@ describe.each(databaseKinds)('on %s, with the config that init writes', (kind) =
     });
 
     const writer = writeFrom(app, 1_000);
-    expect(await repair(app)).toContain('listed and repaired in the order of id');
+    // The late row contradicts the counter, so the order needs a confirmation.
+    expect(await repair(app, ' --yes')).toContain('listed and repaired in the order of id');
     expect(app.handled()).toEqual(expect.arrayContaining(texts(missed)));
     await app.start();
     expect(await app.verify()).toMatchObject({ code: 0, missing: 0 });
