@@ -44,6 +44,7 @@ const LOCAL_FIELDS = new Set([
   'membership',
   'tableOid',
   'server',
+  'serverId',
   'publicationVersion',
   'serverStart',
   'readTo',

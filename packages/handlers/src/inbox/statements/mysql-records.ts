@@ -177,7 +177,7 @@ function nameIfWitnessed(table: string, inbox: string, witnesses: readonly strin
     (digest) =>
       `NOT EXISTS (SELECT 1 FROM ${table} AS witness WHERE witness.inbox = ${name} AND witness.event = x'${digest}')`,
   );
-  return `(SELECT ${name} UNION ALL SELECT '' FROM DUAL WHERE ${isLacking.join(' OR ')})`;
+  return `(SELECT ${name} UNION ALL SELECT ${name} FROM DUAL WHERE ${isLacking.join(' OR ')})`;
 }
 
 async function withoutExisting(
