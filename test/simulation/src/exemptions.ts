@@ -46,7 +46,7 @@ export const EXEMPTIONS = {
     page: 'docs/guides/changing-events.md',
     sentence:
       'An event whose key could not be read is found only if its row is still there and has been corrected.',
-    neededBy: ['recovery', 3103105],
+    neededBy: ['recovery', 'an event without a key shares its id with an erased one'],
   },
   repeatedSuspect: {
     page: 'docs/reference/promises.md',
@@ -172,7 +172,10 @@ export const EXEMPTIONS = {
     page: 'docs/reference/inherent-limits.md',
     sentence:
       'Rows that are older than the history, or that a process of 0.7.0 delivered without one, are not checked.',
-    neededBy: ['recovery', 75],
+    neededBy: [
+      'recovery',
+      'the offset was lost during a start, and the checkpoint came back with the new timeline',
+    ],
   },
   deletedWithoutTrace: {
     page: 'docs/reference/inherent-limits.md',
@@ -197,7 +200,7 @@ export const EXEMPTIONS = {
   outdatedAnswer: {
     page: 'docs/reference/inherent-limits.md',
     sentence: 'A command answers for the moment at which it read the log and the stores.',
-    neededBy: ['recovery', 'the offset of a repair was lost while verify ran'],
+    neededBy: ['recovery', 'a failover loses commits that a running replay has read'],
   },
   pendingThenLost: {
     page: 'docs/reference/inherent-limits.md',
@@ -230,7 +233,10 @@ export const EXEMPTIONS = {
   expiredLoss: {
     page: 'docs/reference/rebuilds.md',
     sentence: 'The row of an expired event whose commit a failover has lost counts as deleted too.',
-    neededBy: ['recovery', 'a repair parked a row, its entry expired, and a failover lost it'],
+    neededBy: [
+      'recovery',
+      'a failover loses an expired row that a repair has parked, and its id stays unused',
+    ],
   },
   lostDeadLetter: {
     page: 'docs/reference/inherent-limits.md',
@@ -242,7 +248,7 @@ export const EXEMPTIONS = {
     page: 'docs/reference/promises.md',
     sentence:
       "If the offset and the checkpoint differ at a start, or the SQL store's server has changed or restarted, the pipeline resumes from the checkpoint. That repeats the events whose dead letters, history or inbox effects may be gone.",
-    neededBy: ['recovery', 'a restore of the store takes the effects of a settled range'],
+    neededBy: ['recovery', 'a second restore came while a key was repeating its events'],
   },
   lostHold: {
     page: 'docs/reference/inherent-limits.md',
@@ -267,7 +273,7 @@ export const EXEMPTIONS = {
   unacceptedReformat: {
     page: 'docs/runbooks/schema-change.md',
     sentence: 'Until you accept the new texts, keys cannot be rebuilt, and a repair stops to ask.',
-    neededBy: ['recovery', 'a confirmed repair took restored texts for new rows, and their entries expired'],
+    neededBy: ['recovery', 'a row that fits one of its two records was taken for a sign of reused ids'],
   },
   unreplayableRange: {
     page: 'docs/guides/replay.md',

@@ -119,4 +119,49 @@ export const limits: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a failover loses commits that a running replay has read',
+    scenario: scenario(
+      1,
+      { log: 'slot', slowest: 400 },
+      {
+        commits: [commit(100, 'a'), commit(700, 'aaaa')],
+        faults: [{ at: 3150, kind: 'failover', down: 0, lag: 2550 }],
+        commands: [
+          { at: 3000, kind: 'replay', from: 'earliest', key: null, option: 'none', killAfter: null },
+        ],
+      },
+    ),
+  },
+  {
+    name: 'an event without a key shares its id with an erased one',
+    scenario: scenario(
+      1,
+      { log: 'slot', payloads: true, deletesRows: true },
+      {
+        commits: [{ at: 100, rows: [{ key: 'a', fate: 'keyless' }] }, commit(1000, 'a')],
+        faults: [{ at: 500, kind: 'reuse ids', down: 0 }],
+        commands: [{ at: 4000, kind: 'erase', key: 'a', deletion: 'granted', killAfter: null }],
+      },
+    ),
+  },
+  {
+    name: 'a failover loses an expired row that a repair has parked, and its id stays unused',
+    scenario: scenario(
+      19,
+      { log: 'slot', expires: true, payloads: true, offersServer: false },
+      {
+        commits: [
+          commit(100, 'b'),
+          commit(1879, 'c'),
+          commit(2100, 'b'),
+          { at: 2149, rows: [{ key: 'a', fate: 'poison' }], open: 250 },
+        ],
+        faults: [
+          { at: 1979, kind: 'lose log', down: 400 },
+          { at: 12_000, kind: 'prepared failover', down: 50, lag: 9880 },
+        ],
+      },
+    ),
+  },
 ];
