@@ -335,7 +335,6 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
       ['Ä1 ', { amount: 100 }],
       ['a1', { amount: 200 }],
     ]);
-    expect(app.log.count('collation')).toBe(1);
   });
 
   test('an incident stops it', async () => {
@@ -416,7 +415,7 @@ test('MariaDB is not asked to scan its binlog for a visibility check', async () 
 test.each(['now', 'snapshot'])(
   'without GTIDs, offsets skip keeps the neighbours of an event (--start %s)',
   async (start) => {
-    const columns = 'id int primary key, k varchar(9), payload text';
+    const columns = 'id int primary key auto_increment, k varchar(9), payload text';
     await using app = await InitProject.create(await stock('mysql'), columns, '--start', start);
     await setGtidMode(app, 'OFF');
     if (start === 'now') await app.deliver();

@@ -137,7 +137,10 @@ export class OnGap {
     const cause = thrown as StrandlineError;
     if (cause.transient) throw waitsToCheck(cause);
     // A repair without its list cannot continue, whatever an operator accepts.
-    if (cause.code === 'VERIFY_PLAN_LOST' || (await this.#kindOf(cause)) !== null) throw cause;
+    if (cause.code === 'VERIFY_PLAN_LOST') throw cause;
+    // A reader wraps the error of a start in one for a replay, whose remedy would skip the gap.
+    for (const gap of [cause.cause, cause])
+      if (gap instanceof StrandlineError && (await this.#kindOf(gap as StrandlineError)) !== null) throw gap;
     await new LogDoubts(this.#config).refuse(uncheckedServer(cause, await this.#server()));
     return null;
   }
