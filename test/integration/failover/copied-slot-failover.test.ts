@@ -281,15 +281,31 @@ describe('a slot that Patroni creates', () => {
     await using site = await Site.start('16');
     const { app } = site;
     await app.release();
-    await using patroni = await connect(app.admin);
-    // The repair reads this catalog between dropping the slot and creating it.
-    await patroni.query('begin; lock table pg_publication');
+    await using first = await connect(app.admin);
+    await using second = await connect(app.admin);
+    let [holder, next] = [first, second];
+    // The repair reads this catalog before it drops the slot, and again before it creates it.
+    const lock = 'begin; lock table pg_publication';
+    const waitsFor = (mode: string): Promise<void> =>
+      app.until(
+        `select from pg_locks where relation = 'pg_publication'::regclass and mode = '${mode}' and not granted`,
+      );
+    await holder.query(lock);
     const opening = { pipeline: app.name, log: app.log, signal: new AbortController().signal };
     const restarted = (await postgres(app.options).recovery?.(opening))?.restart();
-    await app.until(`select where not exists (select ${SLOT})`);
+    await waitsFor('AccessShareLock');
+    // Each handover of the lock lets one read pass.
+    while ((await app.sql(`select ${SLOT}`)).length > 0) {
+      const locked = next.query(lock);
+      await waitsFor('AccessExclusiveLock');
+      await holder.query('commit');
+      await locked;
+      [holder, next] = [next, holder];
+      await waitsFor('AccessShareLock');
+    }
     const created = app.sql(CREATE_SLOT);
     await app.until(`select ${SLOT}`);
-    await patroni.query('commit');
+    await holder.query('commit');
     await created;
     const [slot] = await app.sql(`select confirmed_flush_lsn as lsn ${SLOT}`);
     expect((await restarted)?.watermark).toBe(`${slot?.['lsn'] ?? ''}:0`);
