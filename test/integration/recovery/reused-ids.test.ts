@@ -2,6 +2,7 @@ import { databaseKinds, waitUntil, type DatabaseKind } from '@strandline/test-ki
 import { PermanentError, type HandlerContext, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
+import { run } from '../shared/postgres-deployment.js';
 
 /** A pipeline whose handler notes the idempotency key of each call, and fails for the keys in `failing`. */
 class Shop implements AsyncDisposable {
@@ -139,6 +140,44 @@ describe.each(databaseKinds)('on %s', (kind) => {
     await shop.start();
     await shop.untilCalls(6);
     expect(shop.keys).toEqual(['9', '5', '7', '6', '20', '8']);
+  });
+
+  test("a start snapshot and the log deliver each other's rows again under the same keys", async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    await (await shop.start()).stop();
+    const position = stage.savedOffset(stage.name)?.watermark ?? '';
+    const first = await shop.start();
+    await shop.insert(1);
+    await shop.untilCalls(1);
+    await first.stop();
+    await shop.insert(2);
+
+    for (const calls of [3, 5]) {
+      if (kind === 'postgres') {
+        const slots = 'from pg_replication_slots where database = current_database()';
+        await waitUntil(
+          'the slot is free',
+          async () => (await run(stage.outbox.url, `select ${slots} and active`)).length === 0,
+        );
+        await stage.sql(`select pg_drop_replication_slot(slot_name) ${slots}`);
+      }
+      await stage.define().offset.reset();
+      const again = await stage.start({
+        handle: shop.handle,
+        concurrency: 1,
+        source: stage.source('snapshot'),
+      });
+      await Promise.race([shop.untilCalls(calls), again.finished]);
+      await again.stop();
+    }
+    expect(shop.keys).toEqual(['1', '1', '2', '1', '2']);
+
+    // The slot of Postgres begins at the snapshot.
+    if (kind === 'postgres') return;
+    await stage.define().offset.set({ position });
+    await Promise.race([shop.untilCalls(7), (await shop.start()).finished]);
+    expect(shop.keys.slice(5)).toEqual(['1', '2']);
   });
 
   test('moved rows are left out until the answer, and a later one stops the pipeline again', async () => {

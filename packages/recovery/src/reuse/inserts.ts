@@ -9,13 +9,16 @@ import {
   UNDELIVERABLE_CHECKSUM,
   type HistoryEntry,
   type OutboxEvent,
+  type Position,
   type Transaction,
 } from '@strandline/core';
-import { differs, type MappingChanges } from '@strandline/delivery';
+import { decodePosition, differs, type MappingChanges } from '@strandline/delivery';
 import type { Insert } from '../ledger/records.js';
 
 /** The transaction of a row that was read from the table. Its time is that of the reading. */
 const UNKNOWN = '0';
+/** The same for a start snapshot of MySQL. */
+const SNAPSHOT = 'snapshot';
 
 /** What decides whether two records are of one insert, beside the records themselves. */
 export interface Circumstances extends MappingChanges {
@@ -38,8 +41,16 @@ export function insertBefore(time: number): Insert {
   return { transaction, checksum: null, server: null };
 }
 
-export function isFromTable({ transaction }: Pick<Insert, 'transaction'>): boolean {
-  return transaction.id === UNKNOWN;
+/**
+ * A row of a Postgres snapshot has its `xmin` as the transaction, so only its position shows where it comes from. An `Insert` has no
+ * position and needs none: the slot begins at the snapshot, so the log does not bring that row again.
+ */
+export function isFromTable({
+  transaction: { id },
+  position,
+}: Pick<Insert, 'transaction'> & { readonly position?: Position }): boolean {
+  if (id === UNKNOWN || id === SNAPSHOT) return true;
+  return position !== undefined && decodePosition(position).kind === 'snapshot';
 }
 
 export function timeOf({ transaction }: Pick<Insert, 'transaction'>): number {
