@@ -215,8 +215,20 @@ describe('generated histories', () => {
         else await CHANGES[name](site, random.between(1, 9));
       }
     };
+    // A pipeline that has stopped at a reused id checks nothing.
+    const acceptReuse = async (): Promise<void> => {
+      if (!story.some((step) => /reuse|truncate/.test(step))) return;
+      for (let stop = await site.resumes(); stop !== null; stop = await site.resumes()) {
+        expect(stop, story.join('; ')).toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+        await site.release();
+        await using pipeline = site.define();
+        await pipeline.verify({ acceptReused: 'new' });
+        await site.start();
+      }
+    };
     const fault = random.pick(['lost slot', 'promotion', 'promotion, lost slot', 'lost commits']);
     await change('before the check', 1);
+    await acceptReuse();
     // Statements that lock the table would wait for an open transaction, and a restart would end it.
     const isOpen = fault !== 'lost commits' && random.chance(0.4);
     if (isOpen) await site.leaveOpen(random.pick(['long', 'nested', 'prepared']));
@@ -228,6 +240,7 @@ describe('generated histories', () => {
       await host.copy(site.name);
       await site.start();
       await change('lost', 2);
+      await acceptReuse();
       await (random.chance(0.5) ? site.check() : site.resumes());
     }
     await (fault.includes('slot') ? site.dropSlot() : site.release());
