@@ -1,5 +1,6 @@
 import {
   advise,
+  givingUp,
   question,
   resetting,
   strandline,
@@ -31,8 +32,11 @@ export function idsReused(reuse: Reuse, pipeline: string, remedy?: RemedyLike): 
 function waysOut({ upTo, likeness }: Reuse, pipeline: string): Remedy {
   const ids = upTo === null ? 'of this table' : `up to ${upTo}`;
   const moved = [
-    'an update has moved a delivered row to another partition',
-    advise`stop the job that updates the rows, run ${strandline('verify', '--accept-moved')}, and start the pipeline. It leaves out the inserts until then that repeat an event's id and ${likeness === 'key' ? 'key' : 'content'}.`,
+    'an update has moved a delivered row to another Postgres partition, and the table was not truncated or replaced',
+    givingUp(
+      advise`stop the job that updates the rows, run ${strandline('verify', '--accept-moved')}, and start the pipeline. It leaves out the inserts until then that repeat an event's id and ${likeness === 'key' ? 'key' : 'content'}.`,
+      'any new event among them',
+    ),
   ] as const;
   return question(
     'Is the row a new event?',
