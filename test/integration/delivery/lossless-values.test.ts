@@ -285,6 +285,8 @@ describe('the table', () => {
       await app.sql(
         `ALTER TABLE outbox DETACH PARTITION outbox_a; INSERT INTO outbox_a (id, key) VALUES (0, 'a: not ours any more')`,
       );
+      // An undelivered row in an attached table would stop the pipeline.
+      await app.sql(`DELETE FROM outbox_a WHERE id = 0`);
       await app.sql(`ALTER TABLE outbox ATTACH PARTITION outbox_a DEFAULT`);
       await app.sql(`INSERT INTO outbox (key) VALUES ('z1'), ('b3')`);
     });

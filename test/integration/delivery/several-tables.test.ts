@@ -2,6 +2,7 @@ import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { asReader, databaseKinds, readerOf } from '@strandline/test-kit';
 import { deadLetters, memoryOffsets, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
+import { acceptOrder } from '../shared/accept-order.js';
 import { MAPPING, TenantStage } from '../shared/tenant-stage.js';
 
 describe.each(databaseKinds)('several tables on %s', (kind) => {
@@ -161,6 +162,8 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
       if (isStuck) throw new Error('not yet');
       stage.handled.push(event);
     };
+    // The key has rows in several tables.
+    await acceptOrder(stage.define());
     const first = await stage.start({ start: 'snapshot' }, { handle, retry: { attempts: 1_000 } });
     await stage.until('the snapshot is stuck', () => isStuck);
     await first.stop();
@@ -189,7 +192,9 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
       `${stage.table('b')}:1`,
       `${stage.table('c')}:2`,
     ]);
-    expect(await define().repair()).toMatchObject({ settled: 2, state: 'completed' });
+    await expect(define().repair()).rejects.toThrow('the first is in another table');
+    const repair = await define().repair({ review: () => undefined });
+    expect(repair).toMatchObject({ settled: 2, state: 'completed' });
     expect(stage.ids).toEqual(['a:1', 'b:2', 'b:1', 'c:2']);
 
     const running = define();
@@ -205,6 +210,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
 
     const items = await define().destroy();
     expect(items.filter(({ outcome }) => outcome !== 'removed')).toEqual([]);
+    await acceptOrder(define());
     const withPayloads = await stage.start({ start: 'snapshot' }, { history: { payloads: true } });
     await stage.until('the rows are recorded again', () => {
       const { settled, unsaved } = withPayloads.status();

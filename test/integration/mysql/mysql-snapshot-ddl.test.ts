@@ -21,7 +21,7 @@ async function run(db: TestMysqlDatabase, statements: readonly string[]): Promis
 const insert = (id: number): string => `insert into outbox (id, k, payload) values (${String(id)}, 'k', 'é')`;
 
 function sourceOf(db: TestMysqlDatabase): Source {
-  const outbox = { table: 'outbox', id: 'id', key: 'k', payload: 'payload' };
+  const outbox = { table: 'outbox', id: 'id', key: 'k', payload: 'payload', snapshotOrder: ['id'] };
   return mysql({ url: asReader(db.url), serverId: db.serverId(), start: 'snapshot', outbox });
 }
 

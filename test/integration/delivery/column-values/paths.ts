@@ -9,6 +9,7 @@ import {
   type Pipeline,
   type PostgresOptions,
 } from 'strandline';
+import { acceptOrder } from '../../shared/accept-order.js';
 
 export type Mapping = Pick<PostgresOptions, 'outbox' | 'outboxes'> & Pick<MysqlOptions, 'metadata'>;
 
@@ -72,6 +73,8 @@ export class Paths implements AsyncDisposable {
   /** The rows of a start snapshot, and their replay, which finds them in the table by the ids in the history. */
   async snapshot(count: number): Promise<{ snapshot: OutboxEvent[]; replayOfTable: OutboxEvent[] }> {
     const run = this.#define('snapshot');
+    // Keys recur in several tables.
+    await acceptOrder(run.pipeline);
     await run.pipeline.start();
     await this.#handled(run, count);
     const again = this.#define('snapshot');
