@@ -2,8 +2,8 @@ import { hasIdPath, tableNameOf, type OutboxTable } from '@strandline/source-kit
 import { backquoteTable, mysqlErrorKind, readableTable, type MysqlClient } from '@strandline/sql';
 import type { MysqlOutbox } from '../config/config.js';
 import { MysqlSourceError } from '../config/errors.js';
-import { queryRows } from '../connection/connection.js';
 import { Charsets } from './charsets.js';
+import { countsInOrder } from './counter-step.js';
 import {
   isBaseTable,
   isTransactional,
@@ -50,7 +50,7 @@ export interface TableFacts {
   /** The auto-increment column is the standard outbox's `seq`, which is not the id, and which producers leave to the server. */
   readonly hasStandardCounter?: boolean;
   readonly autoIncrementColumn?: string | undefined;
-  /** The auto-increment column, if the server counts in steps of 1. Servers that take writes side by side use larger ones. */
+  /** The auto-increment column, if its values give the order of a key's rows: see `keepsOrder`. */
   readonly counter?: string | undefined;
   /** The server compares table names without regard to case (lower_case_table_names). */
   readonly ignoresCase: boolean;
@@ -137,15 +137,10 @@ export async function describeTable(
     autoIncrement: counter !== undefined,
     hasStandardCounter: counter?.name === 'seq' && id !== 'seq',
     autoIncrementColumn: counter?.name,
-    counter: counter !== undefined && (await countsByOne(sql)) ? counter.name : undefined,
+    counter: counter !== undefined && (await countsInOrder(sql)) ? counter.name : undefined,
     ignoresCase,
     writers: shared?.writers ?? (await OutboxWriters.read(sql, [spelled])),
   };
-}
-
-export async function countsByOne(sql: MysqlClient): Promise<boolean> {
-  const [row] = await queryRows(sql, 'select @@global.auto_increment_increment as step');
-  return Number(row?.['step']) === 1;
 }
 
 async function readDefinition(

@@ -26,7 +26,7 @@ import {
 import { isDropped } from '../catalog/outboxes.js';
 import { candidatesOf } from '../catalog/row-order.js';
 import { isWritable } from '../catalog/server.js';
-import { countsByOne } from '../catalog/table.js';
+import { countsInOrder } from '../catalog/counter-step.js';
 import type { SetupServer } from './needs.js';
 
 const READ_ONLY =
@@ -47,7 +47,7 @@ export async function surveyServer(
   const entries = (await readEntries(sql, candidates, { rows: true })).filter(isBaseTable);
   const columns = await readColumns(sql, entries);
   const indexes = await readIndexes(sql, entries);
-  const hasCounters = await countsByOne(sql);
+  const hasCounters = await countsInOrder(sql);
   const tables: TableFacts[] = [];
   for (const [index, entry] of entries.entries()) {
     const own = columns[index] ?? [];
