@@ -78,6 +78,11 @@ function misreadWide(
   );
 }
 
+/** One row for each text. Different values can be stored alike, and an id that comes again stops the pipeline. */
+function distinct(rows: Selected): Set<number> {
+  return new Set(new Map([...rows].map(([id, [text]]) => [text, Number(id)])).values());
+}
+
 function numberOf(table: string): number {
   return Number(/\d+$/.exec(table)?.[0]);
 }
@@ -154,7 +159,12 @@ describe('postgres', () => {
       const rows: unknown[][] = [];
       for (const [index, column] of columns.entries()) {
         const table = named[index] ?? '';
-        await postgres.insertDrawn(sql, [column], [await someValues(column)], table);
+        const values = await someValues(column);
+        await sql.query('BEGIN');
+        await postgres.insertDrawn(sql, [column], [values], table);
+        const ids = distinct(await postgres.selected(sql, 1, table));
+        await sql.query('ROLLBACK');
+        await postgres.insertDrawn(sql, [column], [values.filter((_, row) => ids.has(row + 1))], table);
         for (const [id, [text]] of await postgres.selected(sql, 1, table))
           rows.push([
             column.type,
@@ -221,9 +231,14 @@ describe.each(['mysql', 'mariadb'] as const)('%s', (kind) => {
       for (const [index, column] of columns.entries()) {
         const { type, print } = column;
         const values = (await someValues(column)).map((value, row) => `(${String(row)}, ${value})`);
-        await sql.query(`insert into t${String(index)} values ${values.join(', ')}`);
+        const table = `t${String(index)}`;
+        await sql.query('begin');
+        await sql.query(`insert into ${table} values ${values.join(', ')}`);
+        const ids = distinct(await selected(sql, [column], table));
+        await sql.query('rollback');
+        await sql.query(`insert into ${table} values ${values.filter((_, row) => ids.has(row)).join(', ')}`);
         const format = type === 'json' ? 'json' : print === 'bytes' ? 'bytes' : 'text';
-        for (const [text] of (await selected(sql, [column], `t${String(index)}`)).values())
+        for (const [text] of (await selected(sql, [column], table)).values())
           rows.push([type.slice(0, 60), text, text, text, format]);
       }
       return rows;

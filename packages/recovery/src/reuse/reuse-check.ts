@@ -38,6 +38,8 @@ import { idsReused } from './stops.js';
 const RETRY_DELAY = 100;
 /** The records that are written at once. */
 const WRITES = 16;
+/** The most ids that a replay remembers as text. */
+const MAX_TEXTS = 100_000;
 
 /** An event whose id may have been used. */
 interface Suspect {
@@ -84,6 +86,7 @@ export class ReuseCheck implements IdCheck {
   #mayHaveForgotten: boolean | undefined;
   /** The latest transaction's ids that are no integers. It can move a row that it has inserted. */
   #transaction = { id: '', ids: new Set<string>() };
+  readonly #texts = new Set<string>();
 
   constructor(parts: ReuseCheckParts) {
     const { notes, stream, config } = parts;
@@ -106,7 +109,7 @@ export class ReuseCheck implements IdCheck {
         (this.#suspects ??= new Map()).set(event, this.#unordered(event));
         continue;
       }
-      const answer = seen.add(event.table, id);
+      const answer = this.#addText(event, id) ?? seen.add(event.table, id);
       if (answer === 'new') continue;
       const suspect = { id, wasRead: answer === 'again', highest: seen.highest(event.table) };
       (this.#suspects ??= new Map()).set(event, suspect);
@@ -172,6 +175,7 @@ export class ReuseCheck implements IdCheck {
     return ({ id: text, table, position }) => {
       const id = integerOf(text);
       if (id === null) return !this.#rowsMayMove;
+      if (this.#texts.has(text)) return false;
       if (!ahead.has(table)) ahead.set(table, new IdRuns());
       if (!this.#parts.seen.mayHave(table, id)) return ahead.get(table)?.add(id) === true;
       const waiting = this.#batch.find((one) => one.id === text && one.position === position);
@@ -182,6 +186,19 @@ export class ReuseCheck implements IdCheck {
   /** An id that is no integer comes again only when its row moves. No bound shows that it is new, so each one is looked up then. */
   get #rowsMayMove(): boolean {
     return this.#parts.stream.identity['rowsMayMove'] !== undefined;
+  }
+
+  /**
+   * A replay records nothing, so only its memory shows that an id has come again. The integer cannot, where several ids end with it,
+   * as `order-7:1` and `order-8:1` do, or `01` and `1`. Undefined if the integer is to decide.
+   */
+  #addText({ id: text, table }: OutboxEvent, id: IntegerId): 'again' | 'unknown' | undefined {
+    if (this.#parts.isChecked === undefined) return undefined;
+    if (text === String(id) || text === `${table}:${String(id)}`) return undefined;
+    if (this.#texts.has(text)) return 'again';
+    if (this.#texts.size >= MAX_TEXTS) return undefined;
+    this.#texts.add(text);
+    return 'unknown';
   }
 
   #unordered({ id, transaction }: OutboxEvent): Suspect {

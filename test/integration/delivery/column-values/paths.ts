@@ -138,7 +138,7 @@ export class Paths implements AsyncDisposable {
   #source(name: string): Source {
     const start = name === 'snapshot' ? 'snapshot' : 'now';
     const options = { url: this.#database.url, start, ...this.#mapping } as const;
-    return this.#kind === 'postgres' ? postgres(options) : mysql(options);
+    return this.#kind === 'postgres' ? postgres(options) : mysql({ ...options, foldKeys: false });
   }
 }
 
