@@ -134,7 +134,8 @@ function replicaVerdict({ replication, server }: MysqlFacts): Verdict {
 }
 
 function channelsVerdict({ replication, server }: MysqlFacts): Verdict | null {
-  if (server.flavour !== 'mariadb' || answerOf(replication).mayList) return null;
+  if (server.flavour !== 'mariadb') return null;
+  if (answerOf(replication).mayList) return pass('the user can see the replication filters');
   const remedy = asGrantor(`grant replica monitor on *.* to ${server.user};`);
   return { ...warn(HIDDEN_CHANNELS.problem, remedy), doubt: HIDDEN_CHANNELS.name };
 }
