@@ -269,7 +269,11 @@ describe.each(bothKinds)('DDL in the middle of the stream: %s', (kind) => {
       await db.pool.query(statement);
       if (statement.startsWith('RENAME TABLE')) continue;
       expected.push(`p${String(index)}`);
-      await insert(db.pool, `p${String(index)}`);
+      // The counter of a truncated or new table would reuse an id.
+      await db.pool.query("INSERT INTO outbox (id, `key`, payload) VALUES (?, 'k', ?)", [
+        index + 1,
+        expected.at(-1),
+      ]);
     }
     release();
     await follower.untilEvents(expected.length);
