@@ -319,6 +319,23 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
 });
 
 describe('on postgres, an erasure', { timeout: 120_000 }, () => {
+  test('names a dead letter without a key, until its row shows whose it is', async () => {
+    const shop = await emptyOutbox('postgres');
+    await using pipeline = shop.define();
+    await pipeline.start();
+    await order(shop, 1, ANN);
+    await shop.db.run(`insert into outbox values (2, null, 'paid', '{"card": "4242"}')`);
+    await Promise.all([shop.untilHandled(1), untilParked(pipeline, 1)]);
+    expect(problemsOf(await pipeline.erase({ key: ANN }))).toContain('Dead letters without a key');
+
+    await shop.db.run(`update outbox set k = '${ANN}' where id = 2`);
+    await pipeline.retryAll();
+    await shop.untilHandled(2);
+    await waitUntil('its dead letter is gone', async () => (await pipeline.deadLetters?.parkedKeys()) === 0);
+    expect((await pipeline.erase({ key: ANN })).remains).toEqual([]);
+    expect(await placesOf(shop, '4242"')).toEqual([]);
+  });
+
   test('unlinks the large objects of its rows, unless another row has them too', async () => {
     const shop = await emptyOutbox('postgres', 'payload oid, meta oid');
     const object = (text: string): string => `lo_from_bytea(0, '{"to": "${text}"}')`;

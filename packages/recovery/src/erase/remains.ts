@@ -7,6 +7,7 @@ import {
   problemOf,
   releaseCommand,
   splitHolds,
+  UNKNOWN_KEY,
 } from '@strandline/delivery';
 import { erasedRecords } from '../history/erasure-marks.js';
 import { TABLE_PREFIX } from '../history/erasures.js';
@@ -133,11 +134,17 @@ async function inHistory(
 
 async function inDeadLetters(search: Search, keys: ReadonlySet<string>): Promise<Remainder[]> {
   const { pipeline, stored } = search;
-  const found: string[] = [];
-  for await (const [{ id, failure }, key] of lettersOf(search, pipeline, keys))
+  const [found, keyless]: [string[], string[]] = [[], []];
+  for await (const [{ id, failure }, key] of lettersOf(search, pipeline, keys)) {
     if (stored.areIn({ key, failure })) found.push(id);
+    else if (key === UNKNOWN_KEY) keyless.push(id);
+  }
   const remedy = advise`Look at them with ${strandline('dead-letters', 'list')}. The running pipeline deletes each once it is handled or discarded.`;
-  return named(pipeline, found, 'Dead letters of other events have a key, or quote it in an error', remedy);
+  const correct = advise`Correct their rows and run ${strandline('retry-all')}, or delete the rows and discard them. Once the pipeline has done that, erase the keys again.`;
+  return [
+    ...named(pipeline, found, 'Dead letters of other events have a key, or quote it in an error', remedy),
+    ...named(pipeline, keyless, 'Dead letters without a key may be events of these keys', correct),
+  ];
 }
 
 async function inControls({
