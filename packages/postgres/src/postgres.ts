@@ -76,6 +76,5 @@ function messageKeyMapping({ key, prefix }: OutboxMessages): KeyMapping {
   return {
     description: `field ${key} of messages ${prefix}`,
     isComputed: false,
-    couldProduce: ({ table }) => table === prefix,
   };
 }

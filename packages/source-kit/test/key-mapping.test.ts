@@ -27,20 +27,6 @@ it('ignores the formatting of a key function, and does not show its text', () =>
   expect(description).not.toContain('secret');
 });
 
-it.each<[OutboxKey, string, string, boolean]>([
-  ['a', 'public.outbox', '42', true],
-  ['a', 'public.old_outbox', '42', false],
-  ['a', 'public.outbox', '["t","42"]', false],
-  ['a', 'public.outbox', '["unfinished', true],
-  ['a', 'public.outbox', 'A1', false],
-  [['a', 'b'], 'public.outbox', '["t","42"]', true],
-  [['a', 'b'], 'public.outbox', '["T","42"]', false],
-  [['a', 'b'], 'public.outbox', '42', false],
-  [['a', 'b', 'c'], 'public.outbox', '["t","42"]', false],
-])('a folded key %j could produce an event of %s with the key %s: %s', (key, table, text, could) => {
-  expect(tableKeyMapping({ table: 'outbox', key }, lower).couldProduce({ table, key: text })).toBe(could);
-});
-
 it.each([
   ['column k of other', true],
   ['column k of crm.outbox, folded', true],

@@ -4,7 +4,7 @@ import { CombinedSession, type TableQueries } from '../src/table/combined-sessio
 import { outboxSchema, type OutboxTable } from '../src/options/outbox-options.js';
 import { isRenumbered } from '../src/index.js';
 import { movedTable, OutboxSet } from '../src/options/outbox-set.js';
-import { outboxesSchema, tableKeyMappings } from '../src/options/outboxes-options.js';
+import { outboxesSchema } from '../src/options/outboxes-options.js';
 import { rowPosition, rowValues, unreadTables } from '../src/snapshot/snapshot-position.js';
 import { TablePattern } from '../src/options/table-pattern.js';
 
@@ -35,12 +35,6 @@ describe('the option outboxes', () => {
     [{ table: ['a', 'b'], key: 'k' }, ['id']],
   ])('%j is refused once, at %j', (given, path) => {
     expect(schema.safeParse(given).error?.issues.map((issue) => issue.path)).toEqual([path]);
-  });
-
-  it('recognizes dead letters of any matching table', () => {
-    const [keys] = tableKeyMappings({ outbox: null, outboxes: [mapping('t_*.outbox')] });
-    expect(keys?.couldProduce({ table: 't_a.outbox', key: '1' })).toBe(true);
-    expect(keys?.couldProduce({ table: 'other.outbox', key: '1' })).toBe(false);
   });
 });
 

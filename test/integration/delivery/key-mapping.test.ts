@@ -196,8 +196,9 @@ describe.each(sourceKinds)('%s: a changed key mapping', (kind) => {
     expect(await shop.refusal({ key: 'id' })).toMatchObject(REFUSED);
     await shop.sql('delete from outbox');
     expect(await shop.refusal({ key: ['key', 'id'] })).toMatchObject(REFUSED);
-    await shop.start({});
-    expect(shop.log.count('cannot confirm the key mapping')).toBe(1);
+    const { message, remedy } = await shop.refusal({});
+    expect(message).toContain('may have changed');
+    await shop.start({}, { acceptKeyMapping: /acceptKeyMapping: '(\w+)'/.exec(remedy)?.[1] });
   });
 
   test('is told from a key function whose text alone has changed', async () => {

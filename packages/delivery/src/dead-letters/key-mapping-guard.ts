@@ -5,7 +5,6 @@ import {
   question,
   strandline,
   StrandlineError,
-  warning,
   type DeadLetter,
   type KeyMapping,
   type Logger,
@@ -99,28 +98,10 @@ async function compare(mapping: KeyMapping, recorded: string | null, request: Ma
   if (request.parkedKeys === 0 || request.config.parking.acceptKeyMapping === idOf(mapping)) return;
   const isSame = recorded === mapping.description;
   if (isSame && !mapping.isComputed) return;
-  const isChanged = !isSame && recorded !== null;
-  let unverified = 0;
-  for await (const { letter, key } of recomputeKeys(request)) {
-    // Without its row, a dead letter is judged by the record or, failing that, by its form.
-    const isPlausible = isSame || (!isChanged && mapping.couldProduce(letter.event));
-    if (key === null ? !isPlausible : key !== letter.event.key)
-      throw refusal(request.parkedKeys, mapping, isChanged ? recorded : null, letter, key !== null);
-    if (key === null) unverified += 1;
-  }
-  if (recorded === null && unverified > 0) {
-    request.log.warn(
-      {
-        ...warning(
-          'PIPELINE_KEY_MAPPING',
-          advise`If it has changed, go back to the previous mapping, and run ${strandline('retry-all')}.`,
-        ),
-        unverified,
-        mapping: mapping.description,
-      },
-      'cannot confirm the key mapping of dead letters whose outbox rows are gone: if it has changed, new events can overtake them',
-    );
-  }
+  // Without its row, only the record can show that a dead letter still has its key.
+  for await (const { letter, key } of recomputeKeys(request))
+    if (key === null ? !isSame : key !== letter.event.key)
+      throw refusal(request.parkedKeys, mapping, isSame ? null : recorded, letter, key !== null);
 }
 
 function refusal(
@@ -130,7 +111,8 @@ function refusal(
   { id }: DeadLetter,
   isCertain: boolean,
 ): Error {
-  const change = `The key mapping has changed${recorded === null ? '' : ` from ${recorded}`} to ${mapping.description}`;
+  const verb = isCertain || recorded !== null ? 'has' : 'may have';
+  const change = `The key mapping ${verb} changed${recorded === null ? '' : ` from ${recorded}`} to ${mapping.description}`;
   const evidence = isCertain
     ? `Dead letter ${id} would now have another key`
     : `Dead letter ${id} may now have another key (its outbox row cannot be read)`;

@@ -15,20 +15,11 @@ export function tableKeyMapping(
     describeField({ column: payload, ...selectors?.payload }),
     payloadFormat,
   ];
-  const hasForm = (text: string): boolean => {
-    const parts = partsOf(text);
-    if (typeof key === 'string' && parts !== null) return false;
-    if (typeof key === 'object' && parts?.length !== key.length) return false;
-    return fold === undefined || (parts ?? [text]).every((part) => fold(part) === part);
-  };
   return {
     description: `${describeKey(outbox)} of ${table}${fold === undefined ? '' : ', folded'}`,
     isComputed: typeof key === 'function',
     contents: { [table]: content.join(', ') },
     lacksTypes: outbox.type === undefined,
-    // `event.table` is qualified, and some servers ignore the case of table names.
-    couldProduce: (event) =>
-      `.${event.table}`.toLowerCase().endsWith(`.${table}`.toLowerCase()) && hasForm(event.key),
   };
 }
 
@@ -62,14 +53,4 @@ function describeKey(outbox: Pick<OutboxTable, 'key' | 'selectors'>): string {
     .replaceAll(/[\s;,()]/g, '')
     .replaceAll('"', "'");
   return `function ${createHash('sha256').update(text).digest('hex').slice(0, 12)}`;
-}
-
-/** The parts of a key of several columns; null for any other key. */
-function partsOf(key: string): readonly string[] | null {
-  if (!key.startsWith('["')) return null;
-  try {
-    return (JSON.parse(key) as unknown[]).map(String);
-  } catch {
-    return null;
-  }
 }

@@ -4,7 +4,6 @@ import { z } from 'zod';
 import { tableKeyMapping } from './key-mapping.js';
 import type { OutboxTable, OutboxTableOptions } from './outbox-options.js';
 import { tableLabel, tableNameOf } from './table-name.js';
-import { TablePattern } from './table-pattern.js';
 
 /** The mapping of one or more tables in `outboxes`. */
 export interface OutboxesOptions extends Omit<OutboxTableOptions, 'table'> {
@@ -54,21 +53,8 @@ export function tableKeyMappings(
   { outbox, outboxes }: Outboxes,
   fold?: (part: string) => string,
 ): KeyMapping[] {
-  const single = (mapping: OutboxTable, table: string): KeyMapping =>
-    tableKeyMapping({ ...mapping, table }, fold);
-  const several = (mapping: OutboxTable): KeyMapping => {
-    const isQualified = tableNameOf(mapping).schema !== null;
-    const pattern = new TablePattern(isQualified ? mapping.table : `*.${mapping.table}`, '', true);
-    return {
-      ...single(mapping, mapping.table),
-      couldProduce: (event) =>
-        pattern.matchesLabel(event.table) && single(mapping, event.table).couldProduce(event),
-    };
-  };
-  return [
-    ...(outbox === null ? [] : [single(outbox, tableLabel(tableNameOf(outbox)))]),
-    ...outboxes.map(several),
-  ];
+  const labelled = outbox === null ? [] : [{ ...outbox, table: tableLabel(tableNameOf(outbox)) }];
+  return [...labelled, ...outboxes].map((mapping) => tableKeyMapping(mapping, fold));
 }
 
 /** The key mapping of a source that has several. */
@@ -78,6 +64,5 @@ export function anyKeyMapping(mappings: readonly KeyMapping[]): KeyMapping {
     isComputed: mappings.some(({ isComputed }) => isComputed),
     contents: Object.fromEntries(mappings.flatMap(({ contents = {} }) => Object.entries(contents))),
     lacksTypes: mappings.every(({ lacksTypes }) => lacksTypes),
-    couldProduce: (event) => mappings.some((mapping) => mapping.couldProduce(event)),
   };
 }

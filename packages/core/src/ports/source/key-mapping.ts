@@ -10,8 +10,6 @@ export interface KeyMapping {
   readonly contents?: Readonly<Record<string, string>>;
   /** No type is mapped, so that of every event is null. */
   readonly lacksTypes?: boolean;
-  /** False if the event's table, or the form of its key, shows that it came from another mapping. */
-  couldProduce(event: Pick<OutboxEvent, 'table' | 'key'>): boolean;
   /** Known once the source has opened a stream or a reader. Null if every spelling is a key of its own. */
   collation?(): KeyCollation | null;
 }
