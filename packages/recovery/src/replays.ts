@@ -35,6 +35,7 @@ import { ReplayRecovery } from './replay/recovery.js';
 import { previewOf, type Replay, type ReplayPreview } from './replay/report/replay.js';
 import { RunningReplay } from './replay/running-replay.js';
 import { openSingleUnit } from './replay/single-unit.js';
+import { logWarning, olderStateWarnings } from './replay/report/replay-warning.js';
 import { notesOf } from './replay/work/start-hook.js';
 import { Tally } from './replay/report/tally.js';
 import { holdsOf, unfinishedError, unfinishedRange } from './replay/reading/unfinished.js';
@@ -246,7 +247,9 @@ export class Replays {
       throw error;
     }
     await doubts.load();
-    const preview = previewOf(opened, this.#config, notesOf(request, this.#config));
+    const risks = inbox?.coverage === 'all' ? [] : olderStateWarnings(request);
+    if (!request.dryRun) for (const risk of risks) logWarning(log, risk);
+    const preview = previewOf(opened, this.#config, [...risks, ...notesOf(request, this.#config)]);
     if (!preview.complete)
       log.info({ omissions: preview.omissions }, 'the range of the replay is incomplete');
     return new RunningReplay(replay, opened, preview);

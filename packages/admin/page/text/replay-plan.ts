@@ -43,9 +43,7 @@ export function planText(dryRun: ReplayResponse, handler: string | undefined): s
           `${who} gets ${events} of ${keys} again. Nothing is cleared.`,
           'Side effects are repeated, unless the handler is an inbox, or it or its destination checks for a replay.',
         ]),
-    ...(plan.includesLater
-      ? ['Events that commit until it starts are included, so that the newest comes last.']
-      : ['Later events are left out, so a handler that keeps state can end in an older one.']),
+    ...(plan.includesLater ? ['Events that commit until it starts are included.'] : []),
     ...(inbox === undefined ? [] : [inboxText(inbox)]),
     ...(handler === undefined ? [`Live events ${waits}.`] : []),
     ...(incompleteCount > 0

@@ -55,16 +55,6 @@ describe('strandline replay', () => {
     expect(wrote.stderr).toContain(key.map((one) => `--key=${one}`).join(' '));
   });
 
-  test('the plan of a replay of one type says that a key can end in an older state', async () => {
-    const pipeline = new ReplayedPipeline();
-    const { streams, wrote } = keptStreams();
-    void pipeline.started.then(() => {
-      pipeline.completes();
-    });
-    await replay(pipeline.asPipeline, { ...all, type: 'placed' }, streams, never);
-    expect(wrote.stderr).toMatch(/^risk +a key's newest events can be left out/m);
-  });
-
   test('prints the plan on stderr, and a summary on stdout', async () => {
     const pipeline = new ReplayedPipeline();
     const { streams, wrote } = keptStreams();
@@ -130,7 +120,7 @@ describe('strandline replay', () => {
     { hasHistory: true, flags: {}, outcome: 'unknown' },
     { hasHistory: true, flags: { dryRun: true }, outcome: 'unknown' },
     { hasHistory: true, flags: { allowIncomplete: true, fromTable: true }, outcome: 'completed' },
-    { hasHistory: false, flags: {}, outcome: 'completed' },
+    { hasHistory: false, flags: {}, outcome: 'unknown' },
   ] as const)('with omissions ends as $outcome: history $hasHistory, $flags', async (row) => {
     const pipeline = new ReplayedPipeline();
     pipeline.summary = { ...incomplete, hasHistory: row.hasHistory };

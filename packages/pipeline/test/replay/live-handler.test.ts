@@ -270,11 +270,17 @@ describe.each(['the owner', 'another process'])('a replay through the live handl
     expect([await released, cluster.effects]).toMatchObject([{ changed: true }, ['replay a1', 'a4']]);
   });
 
-  it('cannot be resumed once it was abandoned', async () => {
+  it.each([
+    ['once it was abandoned', /^$/],
+    ['if 0.1.0 began it, without a run or a hold', /,"run":"[^"]+"/],
+  ])('cannot be resumed %s', async (_, absent) => {
     const [owner, replayer] = await processes();
     cluster.failing.add('replay a3');
     await replayOn(replayer, { key: 'a' });
     await owner.control.release('replay:shop-replay:a');
+    const saved = cluster.storage.get('shop-replay') ?? expect.fail('no offset');
+    const replay = saved.identity['replay']?.replace(absent, '') ?? '';
+    cluster.storage.set('shop-replay', { ...saved, identity: { ...saved.identity, replay } });
     await cluster.insert('a');
     await expect(replayOn(replayer, { key: 'a' })).rejects.toMatchObject({ code: 'REPLAY_UNFINISHED' });
     await cluster.insert('a');

@@ -1,6 +1,5 @@
-import { warning } from '@strandline/core';
 import { unlessAborted } from '@strandline/core/timing';
-import { loadAnyOffset, PipelineError, type AnyHandler } from '@strandline/delivery';
+import { PipelineError, type AnyHandler } from '@strandline/delivery';
 import { ErasedKeys } from '../history/erased-keys.js';
 import { listsOf } from '../history/notes.js';
 import { unpin } from '../history/pin.js';
@@ -12,7 +11,6 @@ import type { OpenedWork } from './work/open-work.js';
 import { announceHolds, keysHeldIn } from './holds/operator-holds.js';
 import { obeysHolds } from './request/options.js';
 import { clearsKeys } from './request/plan-terms.js';
-import { savedRange } from './request/range.js';
 import { RefusedEvents } from './handover/refused-events.js';
 import type { ReplayWork } from './report/replay.js';
 import { callStartHook } from './work/start-hook.js';
@@ -53,7 +51,7 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
     isAbandoned = hold?.isNew === true && !opened.isNew;
     // A replay that was killed at its very end has released its keys itself, and has nothing left to deliver.
     const isOver = !isRebuild && opened.start === opened.range.until;
-    const isReleased = isAbandoned && !isOver && (await wasReleased(replay));
+    const isReleased = isAbandoned && !isOver;
     // Live events or rebuilds have changed its keys since. A rebuild clears them again, which the command `replay` must not.
     if (isReleased && (!isRebuild || request.former !== undefined)) throw releasedError(request.name);
     let mustStartOver = isReleased;
@@ -171,26 +169,10 @@ function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: 
 }
 
 /** Null for a dry run, and if the replay holds no keys. */
-async function holdFor({
-  config,
-  request,
-  holdOf,
-  inbox,
-  signal,
-  log,
-}: UnitsRequest): Promise<LiveHold | null> {
-  const { to, filter } = request;
-  await keysLeftHeld(config, request, (held) => held === (filter.key ?? held));
-  if (holdOf === null) return null;
-  if (request.isLive && inbox?.coverage !== 'all' && (to !== 'now' || filter.type !== undefined))
-    log.warn(
-      warning(
-        'REPLAY_INCOMPLETE',
-        'If the handler keeps state, replay the same keys again up to now, with all types.',
-      ),
-      'This replay leaves out events that the live handler may have handled, so older state can win.',
-    );
-  return holdOf([filter.key], signal);
+async function holdFor({ config, request, holdOf, signal }: UnitsRequest): Promise<LiveHold | null> {
+  const { key } = request.filter;
+  await keysLeftHeld(config, request, (held) => held === (key ?? held));
+  return holdOf?.([key], signal) ?? null;
 }
 
 /**
@@ -262,17 +244,6 @@ async function checkInbox(replay: UnitsRequest, opened: OpenedWork, hold: LiveHo
     if (opened.isNew && hold?.isNew !== false) await opened.work(new Tally()).forget?.();
     throw error;
   }
-}
-
-/** For a run with progress and without a hold. One that an older release began never had a hold, and gets only a warning. */
-async function wasReleased({ live, request: { name }, log }: UnitsRequest): Promise<boolean> {
-  const saved = await loadAnyOffset(live.offsets, name);
-  if (saved !== null && savedRange(saved, name).run !== undefined) return true;
-  log.warn(
-    warning('REPLAY_UNFINISHED', 'If the handler keeps state, run the replay again with --restart.'),
-    'An older release began this replay without holding its keys, so older state can win.',
-  );
-  return false;
 }
 
 function releasedError(name: string): PipelineError {

@@ -58,7 +58,7 @@ Exit codes:
   1    failed
   2    invalid arguments or config, or not confirmed
   3    interrupted; run the same command to resume
-  5    completed, but the history does not cover the range or some keys; --allow-incomplete accepts that
+  5    completed, but the range or some keys may lack events; --allow-incomplete accepts that
 `;
 
 export function addRebuild(program: Command, runner: CommandRunner): void {

@@ -14,7 +14,7 @@ import {
 import { ProgressLine, printOverProgress } from './progress.js';
 import { planText, summaryText } from './summary.js';
 
-/** `unknown`: it completed a range that the history does not cover, and the operator had not accepted that. */
+/** `unknown`: it completed a range that may lack events, and the operator had not accepted that. */
 export type ReplayOutcome = 'completed' | 'interrupted' | 'unknown';
 
 /**
@@ -69,7 +69,7 @@ async function planAndRun(
   const summary = await dryRun.finished;
   const { plan } = summary;
   if (plan === undefined) return interrupted(options, streams);
-  streams.stderr.write(planText(summary, options.handler, 'type' in options));
+  streams.stderr.write(planText(summary, options.handler));
   await confirm(question, options.yes, streams);
   const running = await start(pipeline, () => open({ plan }), io);
   return running === null ? interrupted(options, streams) : finish(running, options, streams);
@@ -125,9 +125,7 @@ async function finish(running: Replay, options: AnyCommandOptions, streams: Stre
   if (summary.state === 'completed' && summary.mode === 'rebuild' && summary.leftOut !== undefined)
     return 'unknown';
   if (summary.state === 'completed')
-    return summary.hasHistory && !summary.complete && options.allowIncomplete !== true
-      ? 'unknown'
-      : 'completed';
+    return summary.complete || options.allowIncomplete === true ? 'completed' : 'unknown';
   return interrupted(options, streams);
 }
 
@@ -141,10 +139,7 @@ function printSummary(
   options: AnyCommandOptions,
   { stdout }: Streams,
 ): Promise<void> {
-  return written(
-    stdout,
-    options.json === true ? json(summary) : summaryText(summary, options.handler, 'type' in options),
-  );
+  return written(stdout, options.json === true ? json(summary) : summaryText(summary, options.handler));
 }
 
 function printResumeCommand(options: AnyCommandOptions, { stderr }: Streams): void {

@@ -11,7 +11,7 @@ const UNFINISHED = {
   discarded: 'is discarded',
 } as const;
 
-export function summaryText(summary: ReplaySummary, handler?: string, hasTypes = false): string {
+export function summaryText(summary: ReplaySummary, handler?: string): string {
   const { name, state, dryRun, events, keys, skipped, passedOver, retries, duration, rate } = summary;
   const counts = [
     `${amount(events, 'event')} of ${amount(keys, 'key')} ${dryRun ? 'would be ' : ''}handled`,
@@ -32,12 +32,12 @@ export function summaryText(summary: ReplaySummary, handler?: string, hasTypes =
     ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
-  return `${name}: ${state}: ${counts.join('; ')}\n${range}${planTable(summary, handler, hasTypes)}${previewText(summary)}${lists}${incompleteText(summary)}${unsettledText(summary)}`;
+  return `${name}: ${state}: ${counts.join('; ')}\n${range}${planTable(summary, handler)}${previewText(summary)}${lists}${incompleteText(summary)}${unsettledText(summary)}`;
 }
 
 /** What a replay or rebuild will do, from the summary of its dry run. */
-export function planText(summary: ReplaySummary, handler: string | undefined, hasTypes = false): string {
-  return `${planTable(summary, handler, hasTypes)}${previewText(summary)}${incompleteText(summary)}`;
+export function planText(summary: ReplaySummary, handler: string | undefined): string {
+  return `${planTable(summary, handler)}${previewText(summary)}${incompleteText(summary)}`;
 }
 
 function inboxCounts({ inbox }: ReplaySummary): string[] {
@@ -52,7 +52,7 @@ function inboxCounts({ inbox }: ReplaySummary): string[] {
   ];
 }
 
-function planTable(summary: ReplaySummary, handler: string | undefined, hasTypes: boolean): string {
+function planTable(summary: ReplaySummary, handler: string | undefined): string {
   const { name, plan, keyCounts, inbox } = summary;
   if (plan === undefined) return '';
   const { clears, keys, events, unfinished } = plan;
@@ -61,7 +61,6 @@ function planTable(summary: ReplaySummary, handler: string | undefined, hasTypes
       ? 'all keys'
       : `${String(keys.length)} of ${amount(keyCounts?.total ?? keys.length, 'key')}`;
   const waits = keyCounts === undefined ? 'wait until it has finished' : "wait during their key's turn";
-  const mayEndOlder = handler === undefined && inbox === undefined && (hasTypes || !plan.includesLater);
   return `Plan:\n${table([
     ['clear', clears ? cleared : 'nothing'],
     [
@@ -71,9 +70,6 @@ function planTable(summary: ReplaySummary, handler: string | undefined, hasTypes
     ...(inbox === undefined ? [] : [['leave out', inboxCounts(summary).join('; ')]]),
     ['keys', keysText(plan)],
     ...(plan.includesLater ? [['also', "these keys' events that commit until it starts"]] : []),
-    ...(mayEndOlder
-      ? [['risk', "a key's newest events can be left out, so that it ends in an older state"]]
-      : []),
     ...(handler === undefined ? [['live events', waits]] : []),
     ...(unfinished === null ? [] : [['unfinished', `${name} ${UNFINISHED[unfinished]}`]]),
   ])}`;
