@@ -206,12 +206,14 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
 
 /**
  * Whether the checkpoint is newer than an offset that names none. The owner that claims a move first copies it into a checkpoint. If it
- * crashes then, both have one epoch, and the move still applies with its ranges. Any later checkpoint may cover events.
+ * crashes then, both have one epoch, and the move still applies with its ranges. Any later checkpoint may cover events. An old move
+ * that a restore brings back under a running owner gets that owner's epoch too, but its position is not the one that was copied.
  */
-function isSuperseded({ epoch, revision }: Offset, owner: StoredOwner | null): boolean {
+function isSuperseded({ epoch, revision, watermark }: Offset, owner: StoredOwner | null): boolean {
   if (!owner?.checkpoint) return false;
   const later = checkpointEpoch(owner) - epoch;
-  return later > 0 || (later === 0 && revision === 0 && owner.checkpoint.id !== checkpointId(epoch, 0));
+  const isCopy = owner.checkpoint.id === checkpointId(epoch, 0) && owner.checkpoint.watermark === watermark;
+  return later > 0 || (later === 0 && revision === 0 && !isCopy);
 }
 
 export function resumingOn(server: string | null, progress: SavedProgress): ClaimedProgress {

@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 export const moves: readonly Found[] = [
@@ -42,6 +43,10 @@ export const moves: readonly Found[] = [
         commands: [{ at: 1000, kind: 'offset forward' }],
       },
     ),
+  },
+  {
+    name: 'a restore brought back an older move while the owner of a newer one had only its first checkpoint',
+    scenario: recoveryScenarioOf(900202762),
   },
   {
     name: 'a failover follows a move back, and its log omits an event that is over 1,000 events ahead',
