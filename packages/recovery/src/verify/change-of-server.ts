@@ -9,7 +9,6 @@ import {
   REPAIR_STEPS,
   strandline,
   type StrandlineError,
-  warning,
   type LogReader,
   type LogRecovery,
   type LogStart,
@@ -42,7 +41,6 @@ import { Comparison } from './comparison.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { passedBy, type IsPassed } from './late-rows.js';
 import type { LogGap, MissingRow } from './report.js';
-import { RENUMBER } from './findings.js';
 
 /*
  * Checks that the log of a new server continues the saved offset.
@@ -170,6 +168,8 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       const isAtGap = report.gap !== null || isSkipped;
       const [row] = isAtGap ? await sortedAfter(context, rows, [...first.events.values()]) : rows;
       if (row === undefined) continue;
+      if (row.changed === true)
+        return refutation(`row ${row.id} differs from its record, so it may be a new one that the log omits`);
       return hasOpenGap && !isAtGap ? skippedOrOmitted(row.id, offset) : refutation(`it omits row ${row.id}`);
     }
     // A gap further on in the log does not explain the rows before it, which a start would pass.
@@ -177,13 +177,10 @@ async function checkLog(context: VerifyContext, before: 'start' | 'repair'): Pro
       return before === 'start' && !first.followsGap && unexplained > 0
         ? refutation('it may omit rows before a gap')
         : null;
-    if (serverDoubt !== null) {
-      log.warn(
-        warning('PIPELINE_LOG_INCOMPLETE', RENUMBER),
-        serverDoubt.problem.replace(RENUMBER.remedy, '').trim(),
+    if (serverDoubt !== null)
+      return refutation(
+        'it may omit new rows, which cannot be told from the earlier events that had their ids',
       );
-      await timeline.notes.setDoubt('reused ids', serverDoubt, { isAccepted: false });
-    }
     log.info(
       { rows: report.rows, skipped: unexplained, isBounded: comparison.isBounded },
       'the server has changed, and its log has passed the check',

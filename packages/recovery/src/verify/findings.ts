@@ -51,7 +51,7 @@ export const CHANGED_IDS: Doubt = {
     'The type of the id column has changed, so the rows that existed then cannot be matched with the history.',
 };
 
-export const RENUMBER = advise`If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run ${strandline('verify', '--repair', '--accept')}.`;
+const RENUMBER = advise`If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run ${strandline('verify', '--repair', '--accept')}.`;
 
 /**
  * The doubt for rows that may be new although their ids are recorded. A repair leaves them out, because it cannot tell

@@ -61,7 +61,7 @@ export interface VerifyReport {
   readonly remedy?: string;
   /** Present if the remedy names commands. */
   readonly commands?: readonly RemedyCommand[];
-  /** With `accept`: the doubts about the log that the pipeline will pass from now on. Absent if there are none. */
+  /** With `accept` or `acceptReused`: the doubts about the log, or the reused ids, that the pipeline will pass from now on. Absent if there are none. */
   readonly accepted?: readonly Doubt[];
   /** With `accept`: why only such doubts were accepted, and no row was compared, as before the first start. The counts are 0 then. */
   readonly uncompared?: string;

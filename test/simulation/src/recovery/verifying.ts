@@ -98,7 +98,8 @@ async function repairOnce(
     world.wasWarnedOfOrder ||= found.risks.some((risk) => risk.includes('after newer events'));
     for (const { problem } of found.doubts) world.faults.said(problem);
     world.wereTakenForNew ||=
-      world.wereTextsRestored && found.risks.some((risk) => risk.includes('differ from their records'));
+      (world.wereTextsRestored || world.reformattedBelow > 0) &&
+      found.risks.some((risk) => risk.includes('differ from their records'));
     if (found.gap !== null) world.faults.reported(found.gap.code, found.gap.problem);
   };
   world.isRepairing = true;

@@ -92,7 +92,7 @@ export class World implements Facts {
   reformattedBelow = 0;
   /** A reformatting was undone. A repair may have recorded the texts that the rows had meanwhile. */
   wereTextsRestored = false;
-  /** The operator has then confirmed a repair that took such rows for new ones. */
+  /** The operator has confirmed a repair that took reformatted rows for new ones. */
   wereTakenForNew = false;
   /** The table has had reformatted rows that were not accepted, and the pipeline has not stopped since. */
   hasUnaccepted = false;
@@ -153,7 +153,8 @@ export class World implements Facts {
       }
       this.faults.reported(code, error.message);
       this.faults.said(error.message);
-      const asks = this.hasUnaccepted && error.message.includes('The automatic repair was refused');
+      const asks =
+        this.hasUnaccepted && /The automatic repair was refused|differs from its record/.test(error.message);
       const omitted = /it omits row (\S+)\./.exec(error.message)?.[1];
       const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
       if (
