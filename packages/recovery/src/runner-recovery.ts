@@ -34,6 +34,7 @@ import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
 import { LAST_REPAIR, ORDER_ACCEPTED, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
+import type { OwnedHistory } from './history/owned-history.js';
 import { release } from './replay/reading/unfinished.js';
 import { RebuiltEvents } from './history/rebuilt-events.js';
 import { HistoryRecorder } from './history/recorder.js';
@@ -42,8 +43,8 @@ import { RepairPlan } from './repair/plan.js';
 import { Baseline } from './repair/baseline.js';
 import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
-import { ReuseCheck } from './reuse/reuse-check.js';
-import { recordLetters } from './reuse/unrecorded-letters.js';
+import { ReuseCheck, type ReuseCheckParts } from './reuse/reuse-check.js';
+import { checkLetters } from './reuse/dead-letters.js';
 import { warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
 import { isUnproven } from './verify/change-of-server.js';
@@ -171,15 +172,11 @@ export class OwnerRecovery implements RunnerRecovery {
 
   async record(stream: SourceStream, earlier: EarlierLog): Promise<Recording | null> {
     const { config, signal } = this.#runner;
-    const history = await openHistory(config, stream, earlier, (seen) => recordLetters(config, seen, signal));
-    this.#history = history;
-    if (history === null) return null;
-    const [{ owned, notes }, lists] = [history, this.#lists];
+    const lists = this.#lists;
     let recorder: HistoryRecorder | undefined;
-    const ids =
+    const partsOf = (owned: OwnedHistory, notes: HistoryNotes): ReuseCheckParts | undefined =>
       lists &&
-      config.history &&
-      new ReuseCheck({
+      config.history && {
         pipeline: config.name,
         history: config.history,
         config,
@@ -189,13 +186,19 @@ export class OwnerRecovery implements RunnerRecovery {
         seen: owned.ids,
         spans: () => owned.spans,
         unwritten: (wanted) => recorder?.unwritten(wanted) ?? [],
-      });
+      };
+    const history = await openHistory(config, stream, earlier, (owned, notes) =>
+      checkLetters(config, partsOf(owned, notes), signal),
+    );
+    this.#history = history;
+    if (history === null) return null;
+    const parts = partsOf(history.owned, history.notes);
     return {
       historyMark: history.historyMark,
       rebuilt: this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b)),
       erased: await new Erasures(config, stream.identity).forOwner(),
       noteLate: history.owned.late?.addKeysOf,
-      ids,
+      ids: parts && new ReuseCheck(parts),
       recorderFor: (context) => (recorder = new HistoryRecorder(context, history)),
     };
   }

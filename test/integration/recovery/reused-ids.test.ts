@@ -77,7 +77,12 @@ describe.each(databaseKinds)('on %s', (kind) => {
     });
     await stopsAt(await shop.start(), 2);
 
-    expect(await stage.define().verify({ acceptReused: 'new' })).toMatchObject({ verdict: 'complete' });
+    expect(await stage.define().verify({ acceptReused: 'new' })).toMatchObject({
+      verdict: 'complete',
+      accepted: [
+        { code: 'reused-ids', problem: expect.stringContaining('the ids up to 4 under new') as string },
+      ],
+    });
     const second = await shop.start();
     await shop.untilCalls(8);
     expect(shop.keys.slice(3)).toEqual([reused(2), reused(1), '3', reused(4), '5']);
@@ -128,6 +133,55 @@ describe.each(databaseKinds)('on %s', (kind) => {
     await stage.start(options);
     await shop.untilCalls(4);
     expect(shop.keys.at(-1)).toBe(key);
+  });
+
+  test.for([
+    { rows: 'kept', ids: [1, 2, 4], next: [3] },
+    { rows: 'deleted', ids: [11, 12], next: [13] },
+  ])('ids that were delivered without a history count as used, if their rows were $rows', async (past) => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    const unrecorded = await stage.start({ ...stage.unrecorded, handle: shop.handle });
+    await shop.insert(...past.ids);
+    await shop.untilCalls(past.ids.length);
+    await unrecorded.stop();
+    if (past.rows === 'deleted') await stage.sql('delete from outbox');
+    const first = await shop.start();
+    const started = Date.now();
+    await shop.insert(...past.next);
+    await shop.untilCalls(past.ids.length + 1);
+    // The binlog has whole seconds.
+    await waitUntil('a new second has begun', () => Date.now() > started + 1_000);
+    await stage.sql('truncate table outbox');
+    await shop.insert(1, past.ids.at(-1) ?? 0, 20);
+    await stopsAt(first, 1);
+
+    await stage.define().verify({ acceptReused: 'new' });
+    await shop.start();
+    await shop.untilCalls(past.ids.length + 4);
+    expect(shop.keys.slice(-3)).toEqual([reused(1), reused(past.ids.at(-1) ?? 0), '20']);
+  });
+
+  test('a dead letter that was parked unchecked stops the start if its id is reused', async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    const first = await shop.start();
+    await shop.insert(1);
+    await shop.untilCalls(1);
+    await first.stop();
+    await stage.sql('truncate table outbox');
+    shop.failing.add('other');
+    const unrecorded = await stage.start({ ...stage.unrecorded, handle: shop.handle });
+    await stage.outbox.insert([{ id: '1', key: 'other', payload: '{}' }]);
+    await waitUntil('it is parked', async () => (await unrecorded.deadLetters?.counts())?.waiting === 1);
+    await unrecorded.stop();
+
+    shop.failing.clear();
+    await expect(shop.start()).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+    await stage.define().verify({ acceptReused: 'new' });
+    await (await shop.start()).deadLetters?.retry({ state: 'waiting' });
+    await shop.untilCalls(3);
+    expect(shop.keys).toEqual(['1', '1', reused(1)]);
   });
 
   test('ids that commit out of order, also across a restart, are no reuse', async () => {

@@ -91,11 +91,19 @@ export class VerifyOperations {
   }
 
   async verify({ acceptReused, ...options }: VerifyOptions): Promise<VerifyReport> {
+    if (acceptReused === undefined) return this.#verify(options, false);
+    await this.#context.identity.check();
+    const { accepted, isAnswered } = await answerReuses(this.#config, acceptReused);
+    const report = await this.#verify(options, isAnswered);
+    return accepted.length === 0
+      ? report
+      : { ...report, accepted: [...accepted, ...(report.accepted ?? [])] };
+  }
+
+  /** @param isAnswered a stop has got its answer. A pipeline can stop where no comparison is possible, as in its start snapshot. */
+  async #verify(options: VerifyOptions, isAnswered: boolean): Promise<VerifyReport> {
     const signal = this.#signalOf(options.signal);
     const doubts = new LogDoubts(this.#config);
-    if (acceptReused !== undefined) await this.#context.identity.check();
-    // A pipeline can stop where no comparison is possible, as in its start snapshot.
-    const isAnswered = acceptReused !== undefined && (await answerReuses(this.#config, acceptReused));
     const accept = options.accept === true;
     if (accept) await findStartDoubts(this.#config, doubts, { signal, log: SILENT_LOG });
     const compared = await this.#compare(options, doubts).catch(async (error: unknown) => {

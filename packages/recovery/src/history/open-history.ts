@@ -24,7 +24,7 @@ import { beginNoting, LateEvents } from './late-keys.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
-import type { SeenIds } from './seen-ids.js';
+import { isChecked } from './seen-ids.js';
 import { sequenceOf } from './sequence.js';
 import {
   beforeExpiry,
@@ -95,13 +95,14 @@ export async function claimHistory(
  *
  * Returns null if the pipeline has no history. Throws `OwnershipLostError` if the history has a newer owner.
  *
- * @param atBreak runs before a span is begun or extended, if the events that the last owner left unrecorded may not come again
+ * @param atBreak runs before a span is begun or extended, if the events that the last owner left unrecorded may not come again, or if it
+ *   has not looked for reused ids
  */
 export async function openHistory(
   config: PipelineConfig,
   stream: SourceStream,
   earlier: EarlierLog,
-  atBreak?: (seen: SeenIds) => Promise<void>,
+  atBreak?: (owned: OwnedHistory, notes: HistoryNotes) => Promise<void>,
 ): Promise<OpenedHistory | null> {
   if (config.history === undefined) return null;
   const { epoch, watermark } = stream.offset;
@@ -135,7 +136,10 @@ export async function openHistory(
   };
   const isUnbroken =
     at.kind === 'log' && found !== undefined && isSameServer(found.identity, stream.identity);
-  if (!isUnbroken) await atBreak?.(owned.ids);
+  const continues = found !== undefined || wasRecorded;
+  if (isCommitted && !continues) owned.ids.noteUnrecorded();
+  if (!isUnbroken || !isChecked(found)) await atBreak?.(owned, notes);
+  owned.ids.open();
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);
   const writer =
@@ -143,7 +147,7 @@ export async function openHistory(
       ? new LogWriter(owned, watermark, compare, notes.serverSince(stream.identity))
       : new TableWriter(owned, span, compare);
   const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
-  return { owned, writer, notes, historyMark, continues: found !== undefined || wasRecorded };
+  return { owned, writer, notes, historyMark, continues };
 }
 
 /** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */

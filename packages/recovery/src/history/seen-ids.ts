@@ -41,13 +41,14 @@ export class SeenIds {
   readonly #tables = new Map<string, TableIds>();
   /** The highest ids of earlier sessions. */
   readonly #saved = new Map<string, IntegerId>();
-  /** Every span was written by a release that keeps the highest and the expired ids. */
-  readonly isComplete: boolean;
+  /** Every event was recorded, by a release that keeps the highest and the expired ids. */
+  #isComplete: boolean;
+  #isOpen = false;
 
   /** @param identity the source's. Its `highestIds` are all that a release up to 0.7.0 has saved. */
   constructor(spans: readonly HistorySpan[], identity: SourceIdentity) {
     const own = spans.map((span) => HIGHEST.decode(span.identity[HIGHEST_FIELD] ?? ''));
-    this.isComplete = own.every((one) => one?.isComplete === true);
+    this.#isComplete = own.every((one) => one?.isComplete === true);
     const ofSource = [identity, ...spans.map((span) => span.identity)].flatMap(
       ({ highestIds = '' }) => orNull(json(pairs)).decode(highestIds) ?? [],
     );
@@ -57,9 +58,28 @@ export class SeenIds {
     }
   }
 
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** Some events were delivered without a record. Call it before any id is added. */
+  noteUnrecorded(): void {
+    this.#isComplete = false;
+  }
+
+  /** From now on the spans get the highest ids. Until then, a span without them still shows that its events were not checked. */
+  open(): void {
+    this.#isOpen = true;
+  }
+
   /** Infinity if it is unknown. */
   highest(table: string): IntegerId {
     return this.#of(table).highest;
+  }
+
+  /** The highest id of earlier sessions, or Infinity. */
+  floor(table: string): IntegerId {
+    return this.#of(table).floor;
   }
 
   mayHave(table: string, id: IntegerId): boolean {
@@ -79,19 +99,21 @@ export class SeenIds {
     return isNew ? 'new' : 'unknown';
   }
 
-  /** An earlier session has read this id, and may not have saved that. Call it before any event is read. */
+  /** An earlier session has read this id, and may not have saved that. */
   cover(table: string, id: IntegerId): void {
-    if (id > (this.#saved.get(table) ?? (this.isComplete ? -Infinity : Infinity))) this.#saved.set(table, id);
+    const ids = this.#of(table);
+    if (id > ids.floor) ids.floor = id;
   }
 
-  /** The history lacks this id. If the table's highest id was unknown, its counter is taken to have reached new ids. */
-  foundNew(table: string, id: IntegerId): void {
+  /** Supplies the highest id of earlier sessions, if it was unknown. */
+  bound(table: string, highest: IntegerId): void {
     const ids = this.#of(table);
-    if (ids.floor === Infinity) ids.floor = id;
+    if (ids.floor === Infinity) ids.floor = highest;
   }
 
   /** The span with the highest ids, of this session's tables first. */
   savedIn(span: HistorySpan): HistorySpan {
+    if (!this.#isOpen) return span;
     const all = [...new Set([...this.#tables.keys(), ...this.#saved.keys()])].flatMap((table) => {
       const id = this.#tables.get(table)?.highest ?? this.#saved.get(table);
       return id === Infinity || id === -Infinity ? [] : [[table, String(id)] as const];
@@ -157,6 +179,11 @@ export class ExpiredIds {
       })),
     );
   }
+}
+
+/** Whether the span's last owner has looked for reused ids, which 0.7.0 does not. */
+export function isChecked({ identity }: HistorySpan): boolean {
+  return identity[HIGHEST_FIELD] !== undefined;
 }
 
 /** The name of an integer id's table in `ExpiredIds`. */

@@ -45,6 +45,13 @@ export function serverIn({ identity }: Pick<HistorySpan, 'identity'>): number {
   return crc32(identityKey(identity, 'log', 'server'));
 }
 
+/** The server of every event so far, as in `Insert`. Null if the pipeline has read from several. */
+export function onlyServer(records: Records): number | null {
+  const { notes, stream } = records;
+  const servers = [...notes.servers, ...records.spans().map(({ identity }) => identity)];
+  return servers.every((identity) => isSameServer(identity, stream.identity)) ? serverIn(stream) : null;
+}
+
 /** By `nameOf`, the inserts of those of the events' ids that are known to be reused. */
 export function storedInserts(
   { lists, pipeline }: Pick<Records, 'lists' | 'pipeline'>,

@@ -125,11 +125,13 @@ export function sameInsert(
   // A change of `outboxes` renumbers a transaction's rows. Only the number tells equal ones apart.
   const isTwin = wasRead && ofTransaction.every((one) => isAlike(one, event, rules));
   const same = alike.find((one) => {
-    if (isFromTable(one)) return time <= timeOf(one) + CLOCK_TOLERANCE;
+    // Nearly any row fits the record of an undeliverable one, so nearness alone proves too little there.
+    const isComparable = one.checksum !== UNDELIVERABLE_CHECKSUM || isUndeliverable(event);
+    if (isFromTable(one)) return time <= timeOf(one) + (isComparable ? CLOCK_TOLERANCE : 0);
     if (ofTransaction.includes(one)) return !isTwin;
     // Another server may number a transaction differently, or log another time for it. On one server the time must fit too,
     // because Postgres gives the id of a lost transaction to a later one.
-    const isNear = one.isGone !== true && Math.abs(time - timeOf(one)) <= CLOCK_TOLERANCE;
+    const isNear = one.isGone !== true && isComparable && Math.abs(time - timeOf(one)) <= CLOCK_TOLERANCE;
     return one.server !== rules.server && (one.transaction.id === transaction.id || isNear);
   });
   return same ?? exact[0];

@@ -1,4 +1,4 @@
-import { CLOCK_TOLERANCE, eventsIn, type OutboxEvent } from '@strandline/core';
+import { CLOCK_TOLERANCE, eventsIn, UNDELIVERABLE_CHECKSUM, type OutboxEvent } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   isRetryable,
@@ -16,6 +16,7 @@ import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
 import {
   earlierInserts,
   isOtherThanForgotten,
+  onlyServer,
   serverIn,
   storedInserts,
   type Records,
@@ -33,6 +34,7 @@ import {
   type Circumstances,
 } from './inserts.js';
 import { idsReused } from './stops.js';
+import { addUnrecorded, hasUnrecordedPast } from './unrecorded-ids.js';
 
 /** Milliseconds for which a call waits after the SQL store has failed. */
 const RETRY_DELAY = 100;
@@ -130,8 +132,10 @@ export class ReuseCheck implements IdCheck {
     if (suspects.size === 0) return verdicts;
     const { notes, seen, lists, pipeline } = this.#parts;
     this.#mayHaveForgotten ??=
-      notes.hasDeletedRows && (!seen.isComplete || (await new ExpiredIds(lists, pipeline).isFull()));
+      hasUnrecordedPast(notes) ||
+      (notes.hasDeletedRows && (!seen.isComplete || (await new ExpiredIds(lists, pipeline).isFull())));
     const earlier = await earlierInserts(this.#parts, [...suspects.keys()]);
+    if (!seen.isComplete) await addUnrecorded(this.#parts, seen, [...suspects.keys()], earlier);
     const ids = new Set([...suspects.keys()].map(({ id }) => id));
     const repeated = new Set([...suspects].flatMap(([{ id }, { wasRead }]) => (wasRead ? id : [])));
     const changed = new Map<string, readonly Insert[]>();
@@ -157,6 +161,30 @@ export class ReuseCheck implements IdCheck {
     }
     if (isChecked === undefined) await this.#store([...changed]);
     return verdicts;
+  }
+
+  /**
+   * Judges a dead letter as if it were read now, and throws the stop if another insert has its idempotency key. Its own insert is
+   * stored, because the history may lack it. Of an undeliverable row, only that record keeps the type once the entry has expired.
+   */
+  async checkLetter(event: OutboxEvent, isUndeliverable: boolean): Promise<void> {
+    const known = (await earlierInserts(this.#parts, [event])).get(nameOf(event)) ?? [];
+    const isOwn = ({ transaction }: Insert): boolean => isSameRecord(transaction, event.transaction);
+    const entry = { ...entryOf(event, true), ...(isUndeliverable && { checksum: UNDELIVERABLE_CHECKSUM }) };
+    const own = { ...insertOf(entry, onlyServer(this.#parts)), ...known.find(isOwn) };
+    const others = known.filter((one) => !isOwn(one));
+    // A later reading of the table has the letter's own row, unless its key differs. The row may have been updated.
+    const isOwnRow = (one: Insert): boolean =>
+      isFromTable(one) &&
+      timeOf(one) >= timeOf(event) &&
+      (isUndeliverable || isAlike({ ...one, checksum: null }, event, this.#rules));
+    const highest = this.#parts.seen.highest(event.table);
+    const suspect = { id: integerOf(event.id) ?? Infinity, wasRead: false, highest };
+    const judged = others.some(isOwnRow) ? own : this.#judge(event, own, suspect, others);
+    if (typeof judged === 'function') throw await judged();
+    const insert = { ...own, ...insertOf(entry, own.server), ...(!others.includes(judged) && judged) };
+    if (insert.reuse !== undefined) await this.#raiseBound(event.table, suspect);
+    await this.#store([[nameOf(event), [...others, insert].sort((a, b) => timeOf(a) - timeOf(b))]]);
   }
 
   /** A dead letter has not passed `check` in this session. */
@@ -210,7 +238,7 @@ export class ReuseCheck implements IdCheck {
 
   /** The event's insert, which is `own` or a changed copy unless it is among the earlier ones. Otherwise the stop. */
   #judge(event: OutboxEvent, own: Insert, suspect: Suspect, inserts: Insert[]): Insert | Stop {
-    const { notes, seen, isChecked, isPassed } = this.#parts;
+    const { notes, isChecked, isPassed } = this.#parts;
     const answered = notes.all.each(REUSE).filter(([, { table, answer }]) => table === event.table && answer);
     const asNew = answered.findLast(
       ([name, reuse]) => coversAsNew(reuse, event, suspect.id) && !inserts.some(({ by }) => by === name),
@@ -225,10 +253,7 @@ export class ReuseCheck implements IdCheck {
       inserts.push({ ...insertBefore(asNew[1].committedAt - 2 * CLOCK_TOLERANCE), isGone: true });
     if (inserts.length === 0 && suspect.wasRead && isChecked !== undefined) inserts.push(insertBefore(0));
     const last = inserts.at(-1);
-    if (last === undefined) {
-      if (!isFromTable(event)) seen.foundNew(event.table, suspect.id);
-      return own;
-    }
+    if (last === undefined) return own;
     const possible = inserts.filter((one) => !isOtherThanForgotten(this.#parts, event, one));
     const same = sameInsert(possible, event, this.#rules, suspect.wasRead);
     if (same !== undefined)
@@ -246,9 +271,15 @@ export class ReuseCheck implements IdCheck {
       return { ...own, reuse: last.reuse, isMoved: true };
     if (ownAnswer === 'new' || asNew !== undefined)
       return { ...own, reuse, by: ownAnswer === 'new' ? reuse : asNew?.[0] };
-    const upTo = suspect.highest === Infinity ? null : String(suspect.highest);
+    const highest = this.#highest(event, suspect);
+    const upTo = highest === Infinity ? null : String(highest);
     const stop = { table: event.table, id: event.id, upTo, committedAt: timeOf(event), likeness };
     return () => this.#stop(reuse, stop);
+  }
+
+  /** The look-up may have found the highest id of earlier sessions. */
+  #highest({ table }: OutboxEvent, { id, highest }: Suspect): IntegerId {
+    return highest === Infinity && id !== Infinity ? this.#parts.seen.highest(table) : highest;
   }
 
   #likeness(last: Insert, event: OutboxEvent): Reuse['likeness'] {

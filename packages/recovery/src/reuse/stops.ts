@@ -11,7 +11,7 @@ import {
   type RemedyLike,
 } from '@strandline/core';
 import { PipelineError, type PipelineConfig } from '@strandline/delivery';
-import { listsOf, type HistoryNotes } from '../history/notes.js';
+import { listsOf, type Doubt, type HistoryNotes } from '../history/notes.js';
 import { Ledger } from '../ledger/ledger.js';
 import { REUSE, type Reuse } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
@@ -29,12 +29,18 @@ export function idsReused(reuse: Reuse, pipeline: string, remedy?: RemedyLike): 
   );
 }
 
-function waysOut({ upTo, likeness }: Reuse, pipeline: string): Remedy {
-  const ids = upTo === null ? 'of this table' : `up to ${upTo}`;
+/** What an answer makes the pipeline do, as a sentence without its subject. */
+function effectOf({ upTo, likeness }: Reuse, is: ReuseAnswer): string {
+  return is === 'new'
+    ? `delivers the rows that reuse the ids ${upTo === null ? 'of this table' : `up to ${upTo}`} under new idempotency keys.`
+    : `leaves out the inserts until your answer that repeat an event's id and ${likeness === 'key' ? 'key' : 'content'}.`;
+}
+
+function waysOut(reuse: Reuse, pipeline: string): Remedy {
   const moved = [
     'an update has moved a delivered row to another Postgres partition, and the table was not truncated or replaced',
     givingUp(
-      advise`stop the job that updates the rows, run ${strandline('verify', '--accept-moved')}, and start the pipeline. It leaves out the inserts until then that repeat an event's id and ${likeness === 'key' ? 'key' : 'content'}.`,
+      advise`stop the job that updates the rows, run ${strandline('verify', '--accept-moved')}, and start the pipeline. It ${effectOf(reuse, 'moved')}`,
       'any new event among them',
     ),
   ] as const;
@@ -42,9 +48,9 @@ function waysOut({ upTo, likeness }: Reuse, pipeline: string): Remedy {
     'Is the row a new event?',
     [
       'it is a new event',
-      advise`run ${strandline('verify', '--accept-reused')}, and start the pipeline. It delivers the rows that reuse the ids ${ids} under new idempotency keys.`,
+      advise`run ${strandline('verify', '--accept-reused')}, and start the pipeline. It ${effectOf(reuse, 'new')}`,
     ],
-    ...(likeness === 'none' ? [] : [moved]),
+    ...(reuse.likeness === 'none' ? [] : [moved]),
     ['this database is for development or tests', resetting(pipeline)],
   );
 }
@@ -57,10 +63,13 @@ export async function openReuses(config: PipelineConfig): Promise<PipelineError[
 }
 
 /**
- * Answers the stops that a pipeline has made so far, and no later one. A row with another key cannot be a moved one. Returns whether
- * there were stops, and all have their answer now.
+ * Answers the stops that a pipeline has made so far, and no later one. A row with another key cannot be a moved one. Returns what it has
+ * accepted, and whether no stop is left.
  */
-export async function answerReuses(config: PipelineConfig, is: ReuseAnswer): Promise<boolean> {
+export async function answerReuses(
+  config: PipelineConfig,
+  is: ReuseAnswer,
+): Promise<{ readonly accepted: readonly Doubt[]; readonly isAnswered: boolean }> {
   if (!['new', 'moved'].includes(is))
     throw new PipelineError(
       'PIPELINE_CONFIG',
@@ -72,7 +81,11 @@ export async function answerReuses(config: PipelineConfig, is: ReuseAnswer): Pro
   const answered = open.filter(([, { likeness }]) => is === 'new' || likeness !== 'none');
   for (const [name, reuse] of answered)
     await ledger.set(REUSE, { ...reuse, answer: { is, at: Math.max(Date.now(), reuse.committedAt) } }, name);
-  return open.length > 0 && answered.length === open.length;
+  const accepted = answered.map(([, reuse]): Doubt => ({
+    code: 'reused-ids',
+    problem: `The id ${reuse.id} of ${reuse.table} has come again. The pipeline ${effectOf(reuse, is)}`,
+  }));
+  return { accepted, isAnswered: open.length > 0 && answered.length === open.length };
 }
 
 /** Returns a test of whether a record precedes a reuse of its id, so that a row which fits it may be a new one all the same. */

@@ -32,6 +32,8 @@ test('runs hold the same ids as a set, and join when the holes are filled', () =
 test('a late id needs no look-up, unless an earlier session may have read it', () => {
   const first = new SeenIds([], {});
   expect([5, 2, 9, 3, 5].map((id) => first.add('a', id))).toEqual(['new', 'new', 'new', 'new', 'again']);
+  expect(first.savedIn(SPAN)).toBe(SPAN);
+  first.open();
   const second = new SeenIds([first.savedIn(SPAN)], {});
   expect([9, 4, 12, 10].map((id) => second.add('a', id))).toEqual(['unknown', 'unknown', 'new', 'new']);
   expect(second.add('b', 1)).toBe('new');
@@ -51,6 +53,6 @@ test('ids that have left the memory are looked up', () => {
 test('the history of an earlier release has the highest ids of its source, or every id is looked up', () => {
   const seen = new SeenIds([{ ...SPAN, identity: { highestIds: '[["a","7"]]' } }], {});
   expect([seen.add('a', 7), seen.add('a', 8), seen.add('b', 8)]).toEqual(['unknown', 'new', 'unknown']);
-  seen.foundNew('b', 8);
+  seen.bound('b', 8);
   expect(seen.add('b', 9)).toBe('new');
 });

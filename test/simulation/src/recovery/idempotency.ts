@@ -53,14 +53,9 @@ export class IdempotencyKeys {
     this.#uses.set(key, uses);
     let use = uses.find((one) => one.row === row);
     if (use === undefined) {
-      // A process without a history has parked it, and has not compared it with the others.
-      const isOnlyParked =
-        this.#world.wasHistoryOff &&
-        this.#world.letterOf(row) !== null &&
-        !this.#recorded.has(entryName(event));
       for (const other of uses) {
         const isStored = this.#isRecorded(other) || this.#world.letterOf(other.row) !== null;
-        const isKnown = session !== null && !isOnlyParked && (isStored || other.sessions.has(session));
+        const isKnown = session !== null && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }

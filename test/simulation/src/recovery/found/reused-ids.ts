@@ -116,6 +116,18 @@ export const reusedIds: readonly Found[] = [
     name: 'the ids started over, and a new row had the id and type of a dead letter without a key',
     scenario: recoveryScenarioOf(5500474),
   },
+  {
+    name: 'a process without a history parked a row that reuses an id',
+    scenario: recoveryScenarioOf(812100313),
+  },
+  {
+    name: 'a new row committed within a second of an undeliverable one with its id and type',
+    scenario: recoveryScenarioOf(812101676),
+  },
+  {
+    name: 'the rows were reformatted between a failover and the check of the new log',
+    scenario: recoveryScenarioOf(812100643),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
