@@ -341,11 +341,17 @@ test('new rows that take the ids of an unfinished repair wait for their turn', a
   await app.insert([5], 'b');
   await app.insert([4, 3], 'b');
 
-  await (await app.start()).control.resume();
+  const stopping = await app.start();
+  await stopping.control.resume();
+  await expect(stopping.finished).rejects.toMatchObject({ code: 'PIPELINE_LOG_DOUBT' });
+  expect(app.handled()).toEqual(['1']);
+  expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'deleted-rows' }] });
+
+  expect((await app.command('verify --accept')).code).toBe(0);
+  await app.start();
   await app.insert([6], 'b');
   await app.untilHandled(2, 6);
   expect([app.handled('a'), app.handled('b')]).toEqual([['2'], ['5', '4', '3', '6']]);
-  expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'deleted-rows' }] });
 });
 
 /** Adds an event to the dead letters of the key `a`, and returns its position. */
@@ -377,7 +383,7 @@ test('a parked key gets the events that were skipped in their places, once the s
   expect(app.handled('a')).toEqual(['1', '2', '3', '4', '5']);
 });
 
-test('after a move back, no repaired row passes a dead letter of its key', async () => {
+test('repaired rows keep their places among dead letters, and a move back over them is refused', async () => {
   await using app = await VerifyProject.create('mysql', servers);
   await app.init();
   app.fail(1);
@@ -388,11 +394,14 @@ test('after a move back, no repaired row passes a dead letter of its key', async
     await app.command('verify --repair --yes');
     await park(app, id + 1);
   }
-  expect((await app.command(`offsets set ${first} --yes`)).code).toBe(0);
+  expect(await app.command(`offsets set ${first} --yes`)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('lies before the repair') as string,
+  });
   await park(app, 6);
 
   app.fail();
   await (await app.start()).deadLetters?.retry({ key: 'a' });
   await app.untilHandled(6);
-  expect(app.handled('a')).toEqual(texts([1, 2, 3, 4, 2, 3, 4, 5, 6]));
+  expect(app.handled('a')).toEqual(texts([1, 2, 3, 4, 5, 6]));
 });
