@@ -9,6 +9,7 @@ export {
   relationTo,
 } from './checkpoint/log-relation.js';
 export { DELIVER_AGAIN, PARKED_EVENTS } from './checkpoint/lost-store.js';
+export { savedWitnesses } from './checkpoint/first-checkpoint.js';
 export { saveMove } from './checkpoint/move.js';
 export { OffsetClaim } from './checkpoint/offset-claim.js';
 export {
@@ -95,9 +96,8 @@ export {
 } from './engine/handlers.js';
 export { idempotencyKey } from './engine/idempotency-key.js';
 export { findInboxRefusal } from './engine/inbox-refusal.js';
-export { reportsLostEffects } from './engine/lost-effects.js';
+export { lossIn, reportsLostEffects } from './engine/lost-effects.js';
 export type { Erased, IdCheck, IdVerdict } from './engine/session-context.js';
-export { SessionWitnesses } from './engine/witnesses.js';
 export type { Rebuilt, Recorder, Recording } from './engine/recorder.js';
 export { SessionContext, sharedLimits, type SharedLimits } from './engine/session-context.js';
 export { LivePipeline } from './live-pipeline.js';

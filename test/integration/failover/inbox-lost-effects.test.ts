@@ -178,6 +178,38 @@ describe.each(databaseKinds)('on %s, after a replay', (kind) => {
     await waitUntil('all is applied', async () => (await shop.trail()) === '1 2r 3r 4');
   });
 
+  test.each(['key', 'keys'])(
+    'that rebuilds with the option %s through a function of the user, the stop remains',
+    async (how) => {
+      await using shop = await Shop.create(kind);
+      const apply = shop.db.handler(append);
+      const handle: Handler = (event, ctx) => apply(event, ctx);
+      const options = { ...rebuildable(shop), handle };
+      const rebuild = async (request: object) => (await shop.define(options).rebuild(request)).finished;
+      await shop.start(options);
+      await shop.commit('c');
+      const restore = await shop.backUp();
+      await shop.commit('b');
+      // The first effect of a session replaces all witnesses.
+      await shop.start(options);
+      await shop.commit('a');
+      await shop.pipeline.stop();
+      await restore();
+      const some = how === 'keys' ? { keys: ['a'] } : { key: 'a' };
+      await expect(rebuild(some)).rejects.toThrow(/release replay:orders-replay[^]*all keys/);
+      await shop.define().control.release('replay:orders-replay');
+      await shop.insert('b');
+      await stopOf(await shop.start(options));
+
+      await rebuild({});
+      await shop.start(options);
+      await shop.commit('a');
+      await rebuild(some);
+      await shop.commit('a');
+      expect((await shop.trail()).replaceAll('r', '')).toBe('1 2 3 4 5 6');
+    },
+  );
+
   test("that has applied all lost effects, the pipeline goes on, although the range was the operator's", async () => {
     await using shop = await Shop.create(kind);
     await shop.start(plain(shop));
@@ -333,6 +365,30 @@ describe('on postgres, a restore of the inbox', () => {
       expect(shop.pipeline.totals().ownershipsLost).toBe(0);
     }
     await shop.pipeline.stop();
+  });
+
+  test("is not suspected because a later route's database has the same name, but still noticed in each", async () => {
+    await using cluster = new Cluster();
+    await using server = await cluster.start('other');
+    await using shop = await Shop.create('postgres');
+    const namesake = Object.assign(new URL(server.url), { pathname: new URL(shop.db.url).pathname });
+    await run(server.url, `CREATE DATABASE "${namesake.pathname.slice(1)}"`);
+    const { pool } = shop.db.open(3, namesake.href);
+    const routes = (): object => ({
+      handle: route(
+        { paid: shop.db.handler(append), other: shop.db.handlerOn(pool, () => undefined) },
+        { unknown: 'fail' },
+      ),
+    });
+    for (const event of ['a', 'a:other', 'a']) {
+      await shop.start(routes());
+      await shop.commit(event);
+      expect(shop.pipeline.totals().ownershipsLost).toBe(0);
+    }
+    await shop.pipeline.stop();
+    await run(namesake.href, 'DELETE FROM strandline_inbox');
+    await shop.insert('a:other');
+    await stopOf(await shop.start(routes()));
   });
 });
 

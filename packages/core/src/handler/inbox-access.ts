@@ -59,6 +59,10 @@ export interface InboxAccess {
   losses?(
     request: InboxRequest & { readonly witnesses: readonly Witness[] },
   ): Promise<readonly Loss[] | null>;
+  /** The `Witness.inbox` that each table has stored for the records of this name. Never rejects. */
+  ids?(name: string): Promise<readonly string[]>;
+  /** Tells the inboxes of the outermost router that they are routes of. It is called in their own thread. */
+  routedBy?(routes: InboxAccess): void;
   /** The text of the `INBOX_ENVIRONMENT` that the first event would meet, or null. Changes nothing. */
   refusal?(owner: InboxOwner): Promise<{ readonly problem: string; readonly remedy: string } | null>;
 }

@@ -20,15 +20,24 @@ export interface FirstCheckpoint {
   readonly isOffsetBehind: boolean;
 }
 
+/** The witnesses of the effects that a start from this progress would not apply again. */
+export function savedWitnesses({ saved, server, owner, behind }: ClaimedProgress): SessionWitnesses {
+  // After a failover of the store, the events ahead of the checkpoint come again, so an inbox beside it may lack their effects.
+  const ahead = behind === null && saved !== null ? recordsOf(saved.identity).ahead : undefined;
+  const texts = [owner?.checkpoint?.witnesses, ahead?.server === server ? ahead.witnesses : undefined];
+  return new SessionWitnesses(texts.join(' '));
+}
+
 /** Stores where a session begins, before it admits an event. Null if the pipeline keeps no checkpoints. */
 export async function firstCheckpoint(
   config: PipelineConfig,
   stream: SourceStream,
-  { saved, offset: claimed, server, owner, behind }: ClaimedProgress,
+  progress: ClaimedProgress,
   records: Records,
 ): Promise<FirstCheckpoint | 'fenced' | null> {
   const store = checkpointsOf(config);
   if (store === undefined) return null;
+  const { saved, offset: claimed, server } = progress;
   const { epoch, revision, watermark } = stream.offset;
   // After a fork, or when the source renumbers its rows, it drops ranges. A repair only divides them where it meets the log.
   const endsOf = (offset: Offset): string[] => inLog(offset).completed.map(({ last }) => last);
@@ -40,10 +49,7 @@ export async function firstCheckpoint(
   const follows = holds ? (recordsOf(saved.identity).checkpoint ?? null) : null;
   // The store has failed over since the offset was claimed with the ranges that applied to the former server.
   if (((await store.server?.()) ?? null) !== server) return 'fenced';
-  // After a failover of the store, the events ahead of the checkpoint come again, so an inbox beside it may lack their effects.
-  const ahead = behind === null && saved !== null ? recordsOf(saved.identity).ahead : undefined;
-  const inherited = [owner?.checkpoint?.witnesses, ahead?.server === server ? ahead.witnesses : undefined];
-  const witnesses = new SessionWitnesses(inherited.join(' ')).text;
+  const witnesses = savedWitnesses(progress).text;
   const first = {
     ...(witnesses !== undefined && { witnesses }),
     id: checkpointId(epoch, revision),

@@ -1,4 +1,4 @@
-import { causesOf, OwnershipLostError, readThrown } from '@strandline/core';
+import { causesOf, OwnershipLostError, readThrown, type StrandlineError } from '@strandline/core';
 import { BatchCallContext } from './batch-context.js';
 import type { CallContext } from './handler-context.js';
 import { inboxRefusalIn } from './inbox-refusal.js';
@@ -12,6 +12,11 @@ export function reportsLostEffects(error: unknown): boolean {
   if (error === undefined) return false;
   // A handler may wrap the error of its inbox.
   return [error, ...causesOf(error)].some((one) => CODES.includes(readThrown(one).code));
+}
+
+/** The `INBOX_EFFECTS_LOST` that has caused this error, if any. */
+export function lossIn(error: unknown): StrandlineError | undefined {
+  return inboxRefusalIn(error, [LOST]);
 }
 
 /**
@@ -51,7 +56,7 @@ export class LostEffects {
 
   /** @param ending the error that has ended a session */
   throwIfLasting(ending: unknown): void {
-    const loss = inboxRefusalIn(ending, [LOST]);
+    const loss = lossIn(ending);
     if (loss !== undefined && loss.message === this.#last) throw loss;
     this.#last = loss?.message;
   }

@@ -57,7 +57,7 @@ export type PipelineErrorCode =
    */
   | 'PIPELINE_IDENTITY'
   /**
-   * The SQL store was restored, emptied, or dropped by a schema tool, and the pipeline cannot resume from it. Correct `deadLetters`,
+   * A store was restored or emptied, or a schema tool has dropped the SQL store, and the pipeline cannot resume. Correct `deadLetters`,
    * or restore a newer backup. Otherwise run the command in the message.
    */
   | 'PIPELINE_STORE_BEHIND'
@@ -156,7 +156,10 @@ export type PipelineErrorCode =
    * hook, and start the replay again.
    */
   | 'REPLAY_HOOK'
-  /** The inbox's database failed over or restarted during the replay. Start the replay again with `--restart`. */
+  /**
+   * The inbox's database failed over or restarted during the replay. Start the replay again with `--restart`. If the message says that
+   * other keys may have lost effects, rebuild all keys instead.
+   */
   | 'REPLAY_EFFECTS_LOST'
   /** The handler failed permanently, or its inbox's table cannot be used. Fix the cause and repeat the command. The replay resumes at that event. */
   | 'REPLAY_FAILED';

@@ -32,7 +32,7 @@ import type { ServerWatch } from './server-watch.js';
 import { LastingRecords } from './lasting-records.js';
 import { Leases, type Lease } from './leases.js';
 import { Turns, type Turn } from './turns.js';
-import { WitnessCheck, type Requirement } from './witness-check.js';
+import type { Requirement, WitnessCheck } from './witness-check.js';
 
 /** The events of an unfinished insert whose records are looked at. */
 const MAX_LOOKED_AT = 100;
@@ -89,7 +89,7 @@ export class Inbox<Tx> {
     this.#claims = new HeldClaims(new Claims(database, options));
     this.lasting = new LastingRecords(database, options, effect, this.#claims);
     this.#watch = watch;
-    this.#witnesses = options.detectFailover ? new WitnessCheck(database, keep) : null;
+    this.#witnesses = this.lasting.witnesses;
     this.#database = database;
     this.#name = name;
     this.#keep = keep;

@@ -31,6 +31,9 @@ const NEVER_APPLIED: InboxAnswer = { state: 'missing', expiredUntil: null, knows
 
 /** What a replay needs to know of the records that outlast it: those of the live pipeline, and those of an inbox with a `name`. */
 export class LastingRecords implements InboxAccess {
+  /** Null without `detectFailover`. */
+  readonly witnesses: WitnessCheck | null;
+  #routes: InboxAccess | undefined;
   readonly #database: Database<unknown>;
   readonly #options: ValidOptions;
   readonly #claims: HeldClaims;
@@ -45,6 +48,9 @@ export class LastingRecords implements InboxAccess {
     effect: object | undefined,
     claims: HeldClaims,
   ) {
+    this.witnesses = options.detectFailover
+      ? new WitnessCheck(database, options.keep, () => this.#routes)
+      : null;
     this.#claims = claims;
     this.#database = database;
     this.#options = options;
@@ -76,12 +82,20 @@ export class LastingRecords implements InboxAccess {
   }
 
   async losses(request: InboxRequest & { readonly witnesses: readonly Witness[] }): Promise<Loss[]> {
-    const [subject, { detectFailover, create, keep }] = [this.#subjectOf(request), this.#options];
-    if (subject === null || !detectFailover) return [];
-    await (await this.#database.table()).prepare(create);
+    const subject = this.#subjectOf(request);
+    if (subject === null || this.witnesses === null) return [];
+    await (await this.#database.table()).prepare(this.#options.create);
     const { inbox } = await this.#stored(subject, true);
-    const loss = await new WitnessCheck(this.#database, keep).loss(inbox, request.witnesses);
+    const loss = await this.witnesses.loss(inbox, request.witnesses);
     return loss === null ? [] : [loss];
+  }
+
+  async ids(name: string): Promise<readonly string[]> {
+    return (await this.witnesses?.ids(name)) ?? [];
+  }
+
+  routedBy(routes: InboxAccess): void {
+    this.#routes = routes;
   }
 
   async refusal({ pipeline, environment }: InboxOwner): Promise<{ problem: string; remedy: string } | null> {

@@ -5,6 +5,7 @@ import {
   CLOCK_TOLERANCE,
   type DueWitnesses,
   type HandlerContext,
+  type InboxAccess,
   type Loss,
   type OutboxEvent,
   type Witness,
@@ -25,8 +26,9 @@ import type { Sql } from './sql.js';
  *     inbox     event   recorded_at
  *     NAME:id   zeros   the id, as milliseconds since 1970
  *
- * A backup can be older than that row. A table without one therefore takes the id of the witnesses that have its names. An operator
- * who accepts a loss gives the table a new id, so that those witnesses no longer concern it.
+ * A backup can be older than that row. A table without one therefore takes the id of the witnesses that have its names, unless the
+ * table of another route still has that id, in a database of the same name on another server. An operator who accepts a loss gives the
+ * table a new id, so that those witnesses no longer concern it.
  */
 
 const ZEROS = '0'.repeat(64);
@@ -72,12 +74,17 @@ export interface Outcome extends Found {
 export class WitnessCheck {
   readonly #database: Database<unknown>;
   readonly #keep: number;
+  readonly #routes: () => InboxAccess | undefined;
   /** Both by `slotOf`. */
   readonly #identities = new Map<string, Identity>();
   readonly #reading = new Map<string, Promise<void>>();
 
-  /** @param keep milliseconds */
-  constructor(database: Database<unknown>, keep: number) {
+  /**
+   * @param keep milliseconds
+   * @param routes the router that this inbox is a route of
+   */
+  constructor(database: Database<unknown>, keep: number, routes: () => InboxAccess | undefined) {
+    this.#routes = routes;
     this.#database = database;
     this.#keep = keep;
   }
@@ -88,9 +95,8 @@ export class WitnessCheck {
     const slot = slotOf(name, ctx);
     if (witnesses === undefined || this.#identities.has(slot)) return null;
     const read = async (): Promise<void> => {
-      const earlier = isLive(ctx)
-        ? witnesses.due([]).witnesses.filter(({ isInherited }) => isInherited)
-        : null;
+      const inherited = witnesses.due([]).witnesses.filter(({ isInherited }) => isInherited);
+      const earlier = isLive(ctx) || inherited.length > 0 ? inherited : null;
       this.#know(slot, await this.#identify(name, earlier).finally(() => this.#reading.delete(slot)));
     };
     return () => this.#reading.getOrInsertComputed(slot, read);
@@ -172,6 +178,11 @@ export class WitnessCheck {
     });
   }
 
+  /** As `InboxAccess.ids`. A table that cannot be read vouches for nothing. */
+  async ids(name: string): Promise<readonly string[]> {
+    return (await this.#read(name).catch(() => [])).slice(1, 2);
+  }
+
   /** As `InboxAccess.losses`. */
   async loss(name: string, witnesses: readonly Witness[]): Promise<Loss | null> {
     const { dialect, name: table } = await this.#database.table();
@@ -213,27 +224,36 @@ export class WitnessCheck {
 
   /**
    * Reads the id, and stores one if there is none.
-   * @param earlier null in a replay, which does not know them. It must not give the table an id, because that would accept a loss.
+   * @param earlier null in a replay that does not know them. It must not give the table an id, because that would accept a loss.
    */
   async #identify(
     name: string,
     earlier: readonly Pick<Witness, 'inbox' | 'home'>[] | null,
   ): Promise<Identity> {
-    const { dialect, name: table } = await this.#database.table();
-    const select = `SELECT ${dialect.databaseName} AS db, (SELECT ${dialect.milliseconds('recorded_at')} FROM ${table}
-      WHERE inbox = ${dialect.literal(idName(name))} AND event = ${dialect.bytes(ZEROS)}) AS id, ${dialect.milliseconds(dialect.now)} AS ms`;
-    const [[database = '', stored = '', now] = []] = await this.#sql(select);
+    const { name: table } = await this.#database.table();
+    const [database = '', stored = '', now] = await this.#read(name);
     const clock = Number(now) - Date.now();
     const home =
       stored === '' && earlier === null ? '' : crc32(JSON.stringify([database, table, name])).toString(36);
-    let inbox = stored || (earlier?.findLast((one) => one.home === home)?.inbox ?? String(randomInt(IDS)));
+    const former = earlier?.filter((one) => one.home === home) ?? [];
+    const taken = stored === '' && former.length > 0 ? await this.#routes()?.ids?.(name) : [];
+    let inbox =
+      stored || (former.findLast((one) => !taken?.includes(one.inbox))?.inbox ?? String(randomInt(IDS)));
     if (stored === '' && earlier !== null)
       await this.#sql(await this.#insertion(name, Number(inbox))).catch(async (error: unknown) => {
         // Each library reports a duplicate in its own way.
-        inbox = (await this.#sql(select))[0]?.[1] ?? '';
+        inbox = (await this.#read(name))[1] ?? '';
         if (inbox === '') throw error;
       });
     return { inbox, home, clock, expiredUntil: 0 };
+  }
+
+  /** The database's name, the stored id or an empty text, and the database's time. */
+  async #read(name: string): Promise<readonly string[]> {
+    const { dialect, name: table } = await this.#database.table();
+    const select = `SELECT ${dialect.databaseName} AS db, (SELECT ${dialect.milliseconds('recorded_at')} FROM ${table}
+      WHERE inbox = ${dialect.literal(idName(name))} AND event = ${dialect.bytes(ZEROS)}) AS id, ${dialect.milliseconds(dialect.now)} AS ms`;
+    return (await this.#sql(select))[0] ?? [];
   }
 
   async #insertion(name: string, id: number): Promise<string> {

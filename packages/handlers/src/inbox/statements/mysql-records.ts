@@ -50,7 +50,9 @@ export async function insertRecords(
     try {
       for (const each of missing) {
         const isOwn = each === missing.at(-1);
-        await insert(session, each, session.marksAtOnce && isOwn, isOwn ? witnesses.digests : []);
+        // A rebuild's live record may itself be a lost witness, so its insert checks them too.
+        const required = each.inbox === witnesses.inbox ? witnesses.digests : [];
+        await insert(session, each, session.marksAtOnce && isOwn, required);
       }
       return found;
     } catch (error) {

@@ -4,7 +4,7 @@ import type { RouteTable, Target } from './route-table.js';
 /** Passes a replay's questions on to the inboxes among the routes, each with the events that it would get. */
 export function routedInboxes(table: RouteTable): InboxAccess {
   const all = table.targets.map(inboxAccessOf);
-  return {
+  const access: InboxAccess = {
     async coverage(request) {
       const [only = 'none', ...others] = new Set(
         await Promise.all(all.map(async (one) => one?.coverage(request) ?? 'none')),
@@ -37,6 +37,12 @@ export function routedInboxes(table: RouteTable): InboxAccess {
       return losses;
     },
 
+    ids: async (name) => (await Promise.all(all.map(async (one) => one?.ids?.(name) ?? []))).flat(),
+
+    routedBy(routes) {
+      for (const one of all) one?.routedBy?.(routes);
+    },
+
     async refusal(owner) {
       for (const one of all) {
         const refusal = await one?.refusal?.(owner);
@@ -45,4 +51,6 @@ export function routedInboxes(table: RouteTable): InboxAccess {
       return null;
     },
   };
+  access.routedBy?.(access);
+  return access;
 }

@@ -1,5 +1,5 @@
 import { inboxAccessOf, type IdListStore, type Loss, type Witness } from '@strandline/core';
-import { checkpointsOf, SessionWitnesses } from '@strandline/delivery';
+import { loadProgress, savedWitnesses } from '@strandline/delivery';
 import { listsOf } from '../../history/notes.js';
 import { Ledger, PagedList } from '../../ledger/ledger.js';
 import { WITNESSES } from '../../ledger/records.js';
@@ -18,8 +18,13 @@ const NEVER = '0'.repeat(64);
  * - `lost`: one that can never be found, if the inbox lacked a witness when it began. Suppose that effects of the keys a and b are lost,
  *   and the witness is one of a. A replay of a alone brings it back, and the pipeline would go on without the effect of b. So this one
  *   stays until nothing is missing.
+ *
+ * An inbox behind a function of the user's cannot be asked beforehand. A rebuild of some keys therefore inherits the witnesses, and fails
+ * at that inbox's first transaction if one is missing. Any other replay is refused by such an inbox, or rebuilds all keys.
  */
 export class ReplayWitnesses {
+  /** Those that the replay's transactions must find. */
+  inherited: readonly Witness[] = [];
   readonly #replay: OpenReplayRequest;
   readonly #lists: IdListStore;
   #losses: readonly Loss[] = [];
@@ -80,13 +85,17 @@ export class ReplayWitnesses {
   async #keepStop(): Promise<void> {
     const { config, request } = this.#replay;
     const access = inboxAccessOf(request.userHandler ?? config.code.current?.handle);
-    const owner = access?.losses && (await checkpointsOf(config)?.load(config.name));
-    if (access === null || !owner) return;
+    const isPartial = request.mode === 'rebuild' && !hasAllKeys(request);
+    if (access === null && !isPartial) return;
+    const progress = await loadProgress(config);
+    if (progress.owner === null) return;
     const ledger = await Ledger.read(this.#lists, config.name);
-    const stored = ledger.each(WITNESSES).flatMap(([, some]) => some);
-    const desk = new InboxDesk(this.#replay, access);
-    await desk.prepare();
-    this.#losses = await desk.losses([...new SessionWitnesses(owner.checkpoint?.witnesses).own, ...stored]);
+    const all = [...savedWitnesses(progress).own, ...ledger.each(WITNESSES).flatMap(([, some]) => some)];
+    const desk = access && new InboxDesk(this.#replay, access);
+    await desk?.prepare();
+    this.#losses = (await desk?.losses(all)) ?? [];
+    if (isPartial && (await desk?.coverage()) !== 'all')
+      this.inherited = all.filter(({ inbox }) => !this.#losses.some((loss) => loss.witness.inbox === inbox));
     const lost = this.#losses.map(({ witness }) => ({ ...witness, digest: NEVER }));
     if (lost.length > 0) await ledger.set(WITNESSES, lost, 'lost');
   }

@@ -1,16 +1,18 @@
 import {
+  advise,
   readThrown,
   isUndeliverable,
   OwnershipLostError,
   PermanentError,
+  strandline,
   type Position,
   type Strand,
-  type Witness,
 } from '@strandline/core';
 import { stopWatchingWrites, succeeded } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
+  lossIn,
   failureFields,
   NOT_CALLED,
   PipelineError,
@@ -21,11 +23,13 @@ import {
   succeededIn,
   type AnyHandler,
 } from '@strandline/delivery';
+import type { ReplayWitnesses } from '../inbox/replay-witnesses.js';
 import { replayCheck } from '../../reuse/in-replay.js';
 import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
 import type { Handover } from '../handover/handover.js';
 import { forgetOffset, type OpenReplayRequest } from '../reading/open-replay.js';
+import { releaseOf } from '../report/advice.js';
 import { OperatorHolds } from '../holds/operator-holds.js';
 import { obeysHolds } from '../request/options.js';
 import { clearsKeys } from '../request/plan-terms.js';
@@ -41,7 +45,7 @@ interface HandlerWorkOptions extends OpenReplayRequest {
   readonly tally: Tally;
   readonly handover: Handover | null;
   readonly handledKeys?: HandledKeys | null;
-  readonly witnesses?: { save(own: readonly Witness[]): Promise<void> } | null;
+  readonly witnesses?: ReplayWitnesses | null;
   /** For a replay of several keys, in which one key can fail while the others finish. */
   readonly group?: {
     guard(handle: AnyHandler): AnyHandler;
@@ -110,6 +114,7 @@ export class HandlerWork implements ReplayWork {
         return 'skip';
       },
     });
+    this.#session.witnesses.adopt(options.witnesses?.inherited);
     this.#holds = obeysHolds(request) ? new OperatorHolds(config, this.#session, log) : null;
   }
 
@@ -243,9 +248,18 @@ export class HandlerWork implements ReplayWork {
   }
 
   #effectsLost(cause: OwnershipLostError): Error {
+    const { request, witnesses } = this.#options;
+    // A restart would miss an inherited witness again.
+    if (witnesses?.inherited.length && lossIn(cause) !== undefined)
+      return new PipelineError(
+        'REPLAY_EFFECTS_LOST',
+        `The database of the inbox has lost effects, perhaps of other keys than those of the rebuild ${request.name}.`,
+        advise`Run ${releaseOf(request.name)}, and then ${strandline('rebuild')}, which rebuilds all keys.`,
+        { cause },
+      );
     return new PipelineError(
       'REPLAY_EFFECTS_LOST',
-      `The database of the inbox failed over or restarted during the replay ${this.#options.request.name}, and may have lost effects that the replay had applied.`,
+      `The database of the inbox failed over or restarted during the replay ${request.name}, and may have lost effects that the replay had applied.`,
       'Start it from the beginning with restart (--restart). Resuming it might not apply them again.',
       { cause },
     );
