@@ -101,7 +101,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
   );
 
   /** The key has got 1, its events 2 and 3 were parked in a store that is now dropped, and 4 waits in the log. */
-  async function withLostStore(name: string, isMoved = false) {
+  async function withLostStore(name: string, move?: readonly string[]) {
     const one = await projecting(name);
     const { folder, as, ends, write } = one;
     const store = isPostgres ? 'strandline' : `strandline_${name}`;
@@ -115,7 +115,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await run.exitCode();
     const exported = JSON.parse(await ends(0, 'offsets', 'export', ...DOTENV)) as unknown;
     writeFileSync(folder.file('offset.json'), JSON.stringify(exported));
-    if (isMoved) await ends(0, 'offsets', 'set', 'now', '--yes', ...DOTENV);
+    if (move) await ends(0, 'offsets', ...move, '--yes', ...DOTENV);
     await as(undefined, `drop schema ${store}${isPostgres ? ' cascade' : ''}`);
     await write('4');
     return one;
@@ -134,10 +134,19 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
   });
 
   test('a move of the offset that no start has applied does not hide a dropped store', async () => {
-    const { ends, setUp, runTo, seen } = await withLostStore('moved', true);
+    const { ends, setUp, runTo, seen } = await withLostStore('moved', ['set', 'now']);
     expect(await setUp(1)).toContain('lost, for good: run `strandline verify --repair');
     await ends(1, 'run', ...DOTENV);
     await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+    await runTo('4');
+    expect(seen()).toBe('11234');
+  });
+
+  test('a reset that no start has applied does not hide a dropped store', async () => {
+    const { ends, setUp, runTo, seen } = await withLostStore('reset', ['reset']);
+    expect(await setUp(1)).toMatch(/was reset[^]*setup --new-environment --start snapshot/);
+    expect(await ends(1, 'run', ...DOTENV)).toContain('Was the SQL store lost');
+    await ends(0, 'setup', '--new-environment', '--start', 'snapshot', '--url', server.url('reset'));
     await runTo('4');
     expect(seen()).toBe('11234');
   });

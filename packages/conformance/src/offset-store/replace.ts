@@ -105,6 +105,8 @@ export function replaceCases(each: Each): void {
     // The field is optional.
     const { resetEpoch = owner.epoch + 1 } = (await store.replaced('shop')) ?? {};
     assertOrder(resetEpoch, '>', owner.epoch);
+    // So is this method.
+    if (store.names !== undefined) assert.deepEqual(await store.names(), ['shop']);
     assertOrder((await store.claim('shop', seed)).epoch, '>', resetEpoch);
     assert.equal((await store.replaced('shop'))?.resetEpoch, undefined);
   });

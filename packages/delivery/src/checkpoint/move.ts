@@ -1,6 +1,6 @@
 import type { Offset, OffsetChange } from '@strandline/core';
 import { storedAs } from '../config/config.js';
-import { withRecords } from '../support/progress.js';
+import { NO_CHECKPOINT, withRecords } from '../support/progress.js';
 import { checkpointEpoch, checkpointsOf, loadProgress, type ProgressConfig } from './progress.js';
 
 /*
@@ -18,10 +18,12 @@ export async function saveMove(
   read: Offset | null,
   by: OffsetChange | null,
 ): Promise<'replaced' | 'changed'> {
-  const owner = (await checkpointsOf(config)?.load(storedAs(config))) ?? null;
+  const checkpoints = checkpointsOf(config);
+  const owner = (await checkpoints?.load(storedAs(config))) ?? null;
   const current = await withEpochOfCheckpoint(config, read, checkpointEpoch(owner));
   if (current === 'changed') return current;
-  const change = by && { ...by, identity: withRecords(by.identity, { movedFrom: owner?.checkpoint?.id }) };
+  const movedFrom = checkpoints && (owner?.checkpoint?.id ?? NO_CHECKPOINT);
+  const change = by && { ...by, identity: withRecords(by.identity, { movedFrom }) };
   return config.offsets.replace(storedAs(config), current, change);
 }
 

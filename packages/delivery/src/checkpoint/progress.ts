@@ -13,9 +13,17 @@ import {
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { SILENT_LOG } from '../telemetry/logger.js';
 import { isLogPosition } from '../support/position.js';
-import { asCommitted, checkpointId, parseCheckpointId, recordsOf, withRecords } from '../support/progress.js';
+import {
+  asCommitted,
+  checkpointId,
+  hadCheckpoint,
+  parseCheckpointId,
+  recordsOf,
+  withRecords,
+} from '../support/progress.js';
 import { isDiscarded } from './log-relation.js';
 import { rangesOn } from './ahead.js';
+import { refuseEarlierMove } from './earlier-move.js';
 import { lostStoreError } from './lost-store.js';
 
 export type ProgressConfig = Pick<
@@ -132,11 +140,14 @@ export function hasLostStore({ behind, owner }: SavedProgress): boolean {
 }
 
 /**
- * Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether.
+ * Like `loadProgress`. Throws `PIPELINE_STORE_BEHIND` if the SQL store has lost its checkpoint altogether, and as
+ * `refuseEarlierMove` does.
  */
 export async function requireProgress(config: ProgressConfig): Promise<ClaimedProgress> {
   const progress = await loadProgress(config);
-  const { saved } = progress;
+  const { saved, owner, behind } = progress;
+  if (behind === 'offset store' && owner?.checkpoint)
+    refuseEarlierMove(saved, await config.offsets.replaced(storedAs(config)), owner.checkpoint.watermark);
   if (saved === null || !hasLostStore(progress)) return progress;
   // Lost grants must not lead to a remedy that gives up the store.
   const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
@@ -167,7 +178,7 @@ export async function requireProgress(config: ProgressConfig): Promise<ClaimedPr
  * move applies once: see `move.ts`. It also fits an offset from before the pipeline had a SQL store.
  */
 export function progressOf(saved: Offset | null, owner: StoredOwner | null): SavedProgress {
-  const { checkpoint: named, movedFrom } = recordsOf(saved?.identity ?? {});
+  const { checkpoint: named } = recordsOf(saved?.identity ?? {});
   const checkpoint = owner?.checkpoint ?? null;
   const found = { saved, owner, offset: saved };
   if (saved === null) {
@@ -175,7 +186,7 @@ export function progressOf(saved: Offset | null, owner: StoredOwner | null): Sav
     return { ...found, offset: checkpoint && atCheckpoint(checkpoint, owner.epoch), behind: 'offset store' };
   }
   if (named === undefined) {
-    if (movedFrom !== undefined && owner === null) return { ...found, behind: 'SQL store' };
+    if (owner === null && hadCheckpoint(saved.identity)) return { ...found, behind: 'SQL store' };
     if (!isSuperseded(saved, owner)) return { ...found, behind: null };
     // A claim raises the epoch. It stores an id that is older than any, so that the offset still shows its age afterwards.
     const identity = withRecords(saved.identity, { checkpoint: checkpointId(0, 0) });

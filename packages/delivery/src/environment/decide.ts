@@ -3,7 +3,7 @@ import { relationTo } from '../checkpoint/log-relation.js';
 import { progressOf } from '../checkpoint/progress.js';
 import type { Doubt } from '../config/environment-port.js';
 import { isFenced } from '../support/fence.js';
-import { isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
+import { hadCheckpoint, isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
 import { definedPipelines } from './defined.js';
 import { databaseIn, fitOf, isReached, placeOf, type Fit, type Here, type Place } from './place.js';
 import * as ask from './questions.js';
@@ -11,6 +11,7 @@ import { recordBeforeStart, type EnvironmentRecord, type Stored } from './record
 import { joinName, PLAIN } from './scope.js';
 import {
   findOffsets,
+  findResets,
   hasRows,
   identify,
   lastOffset,
@@ -160,6 +161,9 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
     return { ...isNew, doubt: ask.lostOrRecreated(around, here, twin, twins) };
   // An earlier release's offset without a store, or a store that was lost here.
   const fitting = ofServer ?? ofPlace[0];
+  const mayHideLoss = !isDeclared && stored.record === null && stored.owner === null && records.canStore;
+  if (mayHideLoss && (await isOnlyResetLeft(around, here, ofPlace)))
+    return { ...isNew, doubt: ask.onlyResetLeft(around) };
   if (fitting !== undefined)
     return {
       ...isNew,
@@ -231,6 +235,20 @@ async function withoutRecord(around: Surroundings, here: Here, stored: Stored): 
   return { ...isNew, record: { ...record, isConsumer: true, isAlone: mayHaveMoved } };
 }
 
+/** A reset keeps the dead letters, so it must not hide their loss. It leaves only the offset that it has replaced. */
+async function isOnlyResetLeft(
+  around: Surroundings,
+  here: Here,
+  ofPlace: readonly FoundOffset[],
+): Promise<boolean> {
+  const resets = await findResets(around);
+  if (ofPlace.some(({ scope }) => !resets.has(scope))) return false;
+  for (const offset of resets.values())
+    if (hadCheckpoint(offset.identity) && (await fitOf(here, placeOf(offset))) === 'fits')
+      return hasRows(around);
+  return false;
+}
+
 /** The offsets that are picked, and how each fits this place. */
 export async function withFits(
   here: Here,
@@ -244,8 +262,7 @@ export async function withFits(
 
 /** An offset of this place names a checkpoint, unless an operator has set it while there was none, or its pipeline had no SQL store. */
 async function doubtOfOwnOffset(around: Surroundings, here: Here, own: FoundOffset): Promise<Doubt | null> {
-  const { checkpoint, movedFrom } = recordsOf(own.identity);
-  if ((checkpoint ?? movedFrom) === undefined)
+  if (!hadCheckpoint(own.identity))
     return own.scope === PLAIN && around.records.isBuiltIn ? ask.notSetUp(around) : null;
   const checkpoints: OperationCheckpoints | undefined = around.deadLetters.checkpoints;
   // A release before checkpoints removes the checkpoint when it claims the store.

@@ -156,13 +156,27 @@ export function onlySlotLeft({ name }: Surroundings, slot: string): Doubt {
     question(
       'Were both stores lost, or was the database recreated?',
       ['the config names other stores than before', 'correct deadLetters and offsets.'],
-      [
-        'both were lost, for good',
-        advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. The next start delivers every row of the table again, under new idempotency keys.`,
-      ],
+      ['both were lost, for good', beginningWithTable(name)],
       [COPY, resetting(name)],
     ),
   );
+}
+
+export function onlyResetLeft({ name }: Surroundings): Doubt {
+  return doubt(
+    'unknown',
+    `The offset of the pipeline ${name} was reset, and its SQL store has no record of it any more. A first start would skip the events that were parked.`,
+    question(
+      'Was the SQL store lost, or the database recreated?',
+      ['the store is elsewhere, or has a backup', 'correct deadLetters, or restore that backup.'],
+      ['the store was lost, for good', beginningWithTable(name)],
+      [COPY, resetting(name)],
+    ),
+  );
+}
+
+function beginningWithTable(name: string): Remedy {
+  return advise`run ${strandline('setup', '--new-environment', '--start', 'snapshot', '--pipeline', name)}, ${AS_ADMINISTRATOR}. The next start delivers every row of the table again, under new idempotency keys.`;
 }
 
 export function hadNoStore({ scope, identity }: FoundOffset): boolean {

@@ -65,6 +65,17 @@ export async function findOffsets({ name, offsets }: Surroundings, here: Here): 
     .sort((a, b) => b.savedAt - a.savedAt);
 }
 
+/** By their scopes: this pipeline's offsets that a reset has replaced, if no start has followed. */
+export async function findResets({ name, offsets }: Surroundings): Promise<Map<string, OffsetSeed>> {
+  const found = new Map<string, OffsetSeed>();
+  for (const stored of (await offsets.names?.().catch(unlessTransient)) ?? []) {
+    const { bare, scope } = splitName(stored);
+    const replaced = bare === name ? await offsets.replaced(stored) : null;
+    if (replaced?.offset && replaced.resetEpoch !== undefined) found.set(scope, replaced.offset);
+  }
+  return found;
+}
+
 function areNamesakes<T extends Omit<FoundOffset, 'hasNamesake'>>(one: T, other: T): boolean {
   return (
     one !== other &&

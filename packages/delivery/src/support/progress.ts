@@ -19,7 +19,7 @@ import { decodePosition, type DecodedPosition } from './position.js';
 export interface Records {
   /** The id of the checkpoint that the offset relies on. An offset that an operator, a repair or an older release saved has none. */
   readonly checkpoint?: string | undefined;
-  /** In an offset that a move has saved: the checkpoint that the SQL store had then. It only serves to notice the loss of that store. */
+  /** In an offset that a move has saved: the checkpoint that the SQL store had then, or `NO_CHECKPOINT`. A move of 0.7.0 lacks it. */
   readonly movedFrom?: string | undefined;
   /** The events that have settled since the checkpoint. */
   readonly ahead?: Ahead | undefined;
@@ -75,6 +75,8 @@ export interface Progress extends Records {
    */
   readonly isCommitted: boolean;
 }
+
+export const NO_CHECKPOINT = 'none';
 
 /** Only in a checkpoint: the scope of the offset's name. See `environment/scope.ts`. */
 export const SCOPE_FIELD = 'offsetScope';
@@ -180,6 +182,15 @@ export function ownerIdentity(stream: SourceStream, records: Records): SourceIde
     urlDatabase: identity['urlDatabase'],
   };
   return { ...stream.identity, ...fieldsOf({ ...records, ...claimed }) };
+}
+
+/** Whether the SQL store had a checkpoint when this offset was saved or moved. */
+export function hadCheckpoint(identity: SourceIdentity): boolean {
+  const { checkpoint, movedFrom, controls, lettersWait } = recordsOf(identity);
+  if (checkpoint !== undefined) return true;
+  // A move of 0.7.0 keeps these two from the last commit of an owner with a SQL store.
+  if (movedFrom === undefined) return controls !== undefined && lettersWait !== undefined;
+  return movedFrom !== NO_CHECKPOINT;
 }
 
 /** Whether the offset is a replay's. */

@@ -8,7 +8,7 @@ import { saveMove } from '../../src/checkpoint/move.js';
 import { OffsetClaim } from '../../src/checkpoint/offset-claim.js';
 import type { PipelineConfig } from '../../src/config/config.js';
 import { overlay } from '../../src/support/overlay.js';
-import { fieldsOf } from '../../src/support/progress.js';
+import { fieldsOf, replacing } from '../../src/support/progress.js';
 
 /** Offsets in files, and a SQL store. A pipeline without an offset starts at 99. */
 class Stores {
@@ -47,18 +47,30 @@ const runsTo =
     const id = `${String(epoch)}.${String(revision)}`;
     const checkpoint = { id, follows: `${String(epoch)}.0`, identity: {}, watermark };
     stores.owner = { pipeline: 'shop', epoch, checkpoint };
-    const identity = fieldsOf({ checkpoint: id });
+    const identity = fieldsOf({ checkpoint: id, lettersWait: 'yes', controls: { revision: 0, entries: 0 } });
     await stores.offsets.commit('shop', { ...offset, identity, watermark, revision });
   };
 
 const moves =
   (watermark: string | null, offsets?: (store: OffsetStore) => OffsetStore): Act =>
   async (stores) => {
-    const by = watermark === null ? null : { identity: {}, watermark, completed: [] };
     const config = stores.config(offsets?.(stores.offsets));
-    expect(await saveMove(config, await stores.offsets.load('shop'), by)).toBe('replaced');
+    expect(await saveMove(config, ...(await changeTo(watermark, stores)))).toBe('replaced');
   };
 const resets = moves(null);
+
+const movesAs070 =
+  (watermark: string | null): Act =>
+  async (stores) =>
+    stores.offsets.replace('shop', ...(await changeTo(watermark, stores)));
+
+async function changeTo(watermark: string | null, { offsets }: Stores) {
+  const read = await offsets.load('shop');
+  return [
+    read,
+    watermark === null ? null : { identity: replacing(read, {}), watermark, completed: [] },
+  ] as const;
+}
 
 const crashesInMove: Act = (stores) => {
   const failing = (store: OffsetStore) =>
@@ -76,6 +88,8 @@ const restoresOffsets: Act = async (stores) => {
   await cp(stores.backup, stores.directory, { recursive: true });
 };
 const restoresSqlStore: Act = (stores) => (stores.owner = stores.ownerOfBackup);
+
+const losesSqlStore: Act = (stores) => (stores.owner = null);
 
 const RUNS = [runsTo('10'), runsTo('15'), runsTo('20')];
 const OLD_MOVE = [...RUNS, moves('30'), backsUp, runsTo('40'), runsTo('50'), restoresOffsets];
@@ -123,10 +137,45 @@ test.each<[string, readonly Act[], string]>([
   ['a move after a reset', [...RUNS, resets, moves('30')], '30'],
   ['a restore of a reset that was applied', OLD_RESET, '150'],
   ['that restore, and a new reset', [...OLD_RESET, resets], '99'],
+  ['a move by 0.7.0', [...RUNS, movesAs070('30')], '30'],
+  ['a move by 0.7.0 before the first start', [movesAs070('5')], '5'],
+  ['a move by 0.7.0 to the checkpoint, in an emptied store', [...RUNS, losesOffsets, movesAs070('20')], '20'],
+  ['a move by 0.7.0 that is repeated', [...RUNS, losesOffsets, movesAs070('30'), moves('30')], '30'],
+  ['a reset by 0.7.0 that is repeated', [...RUNS, losesOffsets, movesAs070(null), resets], '99'],
+  ['a reset by 0.7.0 that is withdrawn', [...RUNS, losesOffsets, movesAs070(null), moves('20')], '20'],
+  ['a move that gives up a lost SQL store', [...RUNS, losesSqlStore, moves('30'), claim], '30'],
+  [
+    'a restore of the first start after a reset',
+    [...RUNS, resets, claim, backsUp, runsTo('150'), restoresOffsets],
+    '150',
+  ],
 ])('where a start resumes after %s', async (_, story, watermark) => {
+  expect(await claim(await after(story))).toMatchObject({ watermark });
+});
+
+test.each<[string, readonly Act[], RegExp]>([
+  ['a move by 0.7.0 in an emptied store', [...RUNS, losesOffsets, movesAs070('5')], /set 20`[^]*set 5`/],
+  [
+    'a reset by 0.7.0 in an emptied store',
+    [...RUNS, losesOffsets, movesAs070(null)],
+    /set 20`[^]*offsets reset`/,
+  ],
+  [
+    'a move by 0.7.0 in a restored store',
+    [runsTo('1'), backsUp, ...RUNS, restoresOffsets, movesAs070('5')],
+    /set 20`[^]*set 5`/,
+  ],
+  ['a move, and a lost SQL store', [...RUNS, moves('30'), losesSqlStore], /has no record/],
+  ['a move by 0.7.0, and a lost SQL store', [...RUNS, movesAs070('30'), losesSqlStore], /has no record/],
+  ['two such moves', [...RUNS, movesAs070('30'), movesAs070('40'), losesSqlStore], /has no record/],
+])('a start stops after %s', async (_, story, message) => {
+  await expect(claim(await after(story))).rejects.toThrow(message);
+});
+
+async function after(story: readonly Act[]): Promise<Stores> {
   const folder = await mkdtemp(path.join(tmpdir(), 'strandline-move-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   const stores = new Stores(folder);
   for (const act of story) await act(stores);
-  expect(await claim(stores)).toMatchObject({ watermark });
-});
+  return stores;
+}

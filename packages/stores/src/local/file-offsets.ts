@@ -20,7 +20,7 @@ import { EpochFiles } from './epoch-files.js';
 import { closedError } from './errors.js';
 import { FileBookmarks } from './file-bookmarks.js';
 import { formerControls } from './former-controls.js';
-import { claim, commit, newestOffset, registeredIn } from './ownership.js';
+import { claim, commit, newestOffset, registeredIn, type Registered } from './ownership.js';
 import { directoryName } from './pipeline-name.js';
 import { readReplaced, replace } from './replace.js';
 import { directoriesIn, hasCode } from './atomic-files.js';
@@ -115,8 +115,16 @@ class FileOffsets implements OffsetStore {
   }
 
   async list(): Promise<readonly RegisteredPipeline[]> {
+    return (await this.#registered()).flatMap(({ pipeline, offset }) => (offset ? { pipeline, offset } : []));
+  }
+
+  async names(): Promise<readonly string[]> {
+    return (await this.#registered()).map(({ pipeline }) => pipeline);
+  }
+
+  async #registered(): Promise<readonly Registered[]> {
     if (this.#isClosed) throw closedError(this.name);
-    const registered: RegisteredPipeline[] = [];
+    const registered: Registered[] = [];
     for (const name of await directoriesIn(this.#directory)) {
       const directory = path.join(this.#directory, name);
       const found = await this.#queue.run(directory, () => registeredIn(new EpochFiles(directory)));

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import type { CommitResult, Offset, OffsetSeed, RegisteredPipeline } from '@strandline/core';
+import type { CommitResult, Offset, OffsetSeed } from '@strandline/core';
 import { claimedOffset } from './claimed-offset.js';
 import type { EpochFiles } from './epoch-files.js';
 import { directoryName } from './pipeline-name.js';
@@ -52,11 +52,17 @@ export async function commit(files: EpochFiles, pipeline: string, offset: Offset
   return current === null ? 'restored' : 'saved';
 }
 
+export interface Registered {
+  readonly pipeline: string;
+  /** Null after a reset. */
+  readonly offset: Offset | null;
+}
+
 /**
- * Returns the directory's pipeline and offset, or null if it has no offset. The name comes from the file, because a
+ * Returns the directory's pipeline and offset, or null if nothing is saved. The name comes from the file, because a
  * directory's name may be truncated.
  */
-export async function registeredIn(files: EpochFiles): Promise<RegisteredPipeline | null> {
+export async function registeredIn(files: EpochFiles): Promise<Registered | null> {
   for (;;) {
     const [newest] = (await files.list()).saved;
     if (newest === undefined) return null;
@@ -66,7 +72,7 @@ export async function registeredIn(files: EpochFiles): Promise<RegisteredPipelin
     const pipeline = pipelineOf(text, file);
     if (directoryName(pipeline) !== path.basename(files.directory)) throw misplaced(pipeline, file);
     const { offset } = decode(text, pipeline, file);
-    return offset && { pipeline, offset };
+    return { pipeline, offset };
   }
 }
 

@@ -141,9 +141,13 @@ class RedisOffsets implements OffsetStore {
     return hash === null ? null : decodeReplaced(hash, key, this.name);
   }
 
+  names(): Promise<readonly string[]> {
+    return this.#calls.pipelines('offset');
+  }
+
   async list(): Promise<readonly RegisteredPipeline[]> {
     const registered: RegisteredPipeline[] = [];
-    for (const pipeline of await this.#calls.pipelines('offset')) {
+    for (const pipeline of await this.names()) {
       const offset = await this.load(pipeline);
       if (offset !== null) registered.push({ pipeline, offset });
     }

@@ -99,6 +99,8 @@ export interface OffsetStore {
    * throughout the call, and throws if one cannot be read, so that callers do not mistake it for absent.
    */
   list(): Promise<readonly RegisteredPipeline[]>;
+  /** The names in `list`, and those of the pipelines that were reset. Without it, a reset can hide the loss of the SQL store. */
+  names?(): Promise<readonly string[]>;
   /**
    * Erases everything kept under the name, the offset last. Unlike `replace` it also forgets the epoch, and so fences
    * nobody: the pipeline must not be running. Idempotent.
