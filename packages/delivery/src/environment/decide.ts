@@ -76,7 +76,11 @@ async function withRecord(
   const found = { here, stored, record, scope, offset };
   const { ownerAddress = here.address, ownerServer } = recordsOf(offset?.identity ?? {});
   // An owner of 0.7.0 keeps the running server only in the offset.
-  const place = ownerServer === here.runningServer ? { ...record, server: ownerServer } : record;
+  const server = ownerServer === here.runningServer ? ownerServer : record.server;
+  // Of two processes that record their addresses at once, one can overwrite the other's. The checkpoint has the owner's too.
+  const owner =
+    stored.record?.isProvisional === true ? undefined : recordsOf(checkpoint?.identity ?? {}).ownerAddress;
+  const place = { ...record, server, addresses: record.addresses?.concat(owner ?? []) ?? null };
   const fit = await fitWith(around, here, place, checkpoint);
   // A former primary may have the record of its successor. Its question has a further answer.
   const isFormer =
