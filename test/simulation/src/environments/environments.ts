@@ -26,6 +26,8 @@ export const environments = new Simulation<EnvironmentScenario>({
     { name: 'an environment is called new after rows have followed its set-up', scenario: scenarioOf(45) },
     { name: 'one of two servers from an image loses its SQL store', scenario: scenarioOf(318637116) },
     { name: 'the repair of a lost SQL store crashes before its first row', scenario: scenarioOf(5150) },
+    { name: "a standby overwrites the owner's address after a move", scenario: scenarioOf(777422) },
+    { name: 'a former primary saves a checkpoint after the failover', scenario: scenarioOf(778198) },
   ],
   scenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),

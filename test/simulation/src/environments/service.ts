@@ -142,6 +142,8 @@ export class Service {
       const store = at.sqlStore();
       const link = watching((method) => {
         if (at !== site) world.broken("a copy writes to production's SQL store", method);
+        // The offset then names a checkpoint that the new primary lacks, so a start resumes at an older one, without the settled ranges.
+        if (method === 'save' && site !== environment.site) this.account.shaken(true);
       });
       return process.remote(link, () => store);
     };
