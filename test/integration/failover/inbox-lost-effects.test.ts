@@ -368,7 +368,7 @@ describe('on postgres, a restore of the inbox', () => {
   });
 
   test("is not suspected because a later route's database has the same name, but still noticed in each", async () => {
-    await using cluster = new Cluster();
+    using cluster = new Cluster();
     await using server = await cluster.start('other');
     await using shop = await Shop.create('postgres');
     const namesake = Object.assign(new URL(server.url), { pathname: new URL(shop.db.url).pathname });
