@@ -43,14 +43,10 @@ export class DropTracker {
     return isAnew;
   }
 
-  get problem(): string {
-    return `The outbox ${this.#table.label} or its database was dropped, so the saved progress belongs to other rows.`;
-  }
-
   error(pipeline: string): Error {
     return new MysqlSourceError(
       'MYSQL_TABLE_CHANGED',
-      this.problem,
+      `The outbox ${this.#table.label} or its database was dropped, so the saved progress belongs to other rows.`,
       recover({ around: (steps) => droppedOrCopied(pipeline, steps) }),
     );
   }

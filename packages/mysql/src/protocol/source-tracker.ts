@@ -1,4 +1,4 @@
-import { advise, strandline, warning, type OnDoubt } from '@strandline/core';
+import type { OnDoubt } from '@strandline/core';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import type { Flavour } from '../position/gtids.js';
@@ -54,8 +54,7 @@ export class SourceTracker {
     if (this.#drops?.apply(statement.query, statement.schema) === true) {
       if (this.#stopping !== null) throw this.#drops.error(this.#stopping);
       this.#warn(
-        this.#drops.problem,
-        warning('MYSQL_TABLE_CHANGED', advise`Run ${strandline('verify')}, which lists any missed rows.`),
+        'The outbox or its database was dropped. The log has the events from before and after that.',
       );
     }
     const gaps = [this.#single?.apply(statement, onDoubt), this.#several?.apply(statement, onDoubt)];
