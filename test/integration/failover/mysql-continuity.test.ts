@@ -11,7 +11,7 @@ import { testDatabase, waitUntil } from '@strandline/test-kit';
 import { deadLetters } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { InitProject, row } from '../shared/mysql-init-project.js';
-import { endDumps, purge } from '../shared/mysql-topology.js';
+import { endDumps, purge, Topology } from '../shared/mysql-topology.js';
 
 /** The settings of a fresh installation with its binlog on. `init --apply` changes what it needs. */
 const STOCK = {
@@ -208,14 +208,19 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     expect(app.ids).toEqual([1]);
   });
 
-  test('a statement that has not advanced the standard counter does not stop it', async () => {
+  test('a hidden trigger that sets the standard counter itself stops it', async () => {
     const columns = 'id int primary key, k text, payload text, seq bigint not null auto_increment unique';
     await using app = await InitProject.create(await stock(kind), columns);
-    await app.sql('create table orders (n int)');
+    await app.sql(
+      'create table orders (n int)',
+      "create trigger placed after insert on orders for each row insert into outbox (id, k, seq) values (new.n, 'a', new.n)",
+    );
     await app.start();
-    await app.sql('set session binlog_format = mixed', 'insert into orders values (1)');
-    await app.insert(1);
-    await app.delivered(1);
+    await app.sql(AS_STATEMENT, 'insert into orders values (1)');
+    await app.insert(2);
+    await app.followSql(await app.failure('PIPELINE_LOG_DOUBT'));
+    await app.repair(await app.failure('MYSQL_STATEMENT'));
+    await app.delivered(1, 2);
   });
 
   test('an exchanged partition stops it only if rows came with it', async () => {
@@ -588,6 +593,112 @@ describe('a change of gtid_mode', () => {
     await app.delivered(1, 2, 3, 4, 5);
     for (const { transaction } of app.handled.slice(3)) expect(transaction.id).toMatch(/^[\da-f-]{36}:\d+$/);
   });
+});
+
+describe('transactions that leave no trace in the GTIDs', () => {
+  /** On the server itself, the last writes of the SQL store would follow the offset, and show every purge. */
+  function storeIn(app: InitProject, { url }: { readonly url: string }): void {
+    app.store = () => deadLetters({ postgres: { url } });
+  }
+
+  async function withoutGtids(app: InitProject, ...ids: number[]): Promise<void> {
+    await setGtidMode(app, 'OFF');
+    await app.insert(...ids);
+    await setGtidMode(app, 'ON');
+  }
+
+  async function stopsUntilRepaired(app: InitProject, id: number): Promise<void> {
+    const before = app.ids;
+    await app.start();
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(app.ids).toEqual(before);
+    await app.repair(error);
+    await app.insert(id + 1);
+    await app.delivered(...before, id, id + 1);
+  }
+
+  test('purged files from a time with gtid_mode = OFF stop it only if they had rows', async () => {
+    await using elsewhere = await testDatabase();
+    await using app = await InitProject.create(await stock('mysql'));
+    storeIn(app, elsewhere);
+    await setGtidMode(app, 'ON');
+    await app.deliver(1);
+    await withoutGtids(app);
+    await purge(app);
+    await app.deliver(2);
+    await withoutGtids(app, 3);
+    await purge(app);
+    await stopsUntilRepaired(app, 3);
+  });
+
+  test.each(['kept', 'purged'])(
+    'so do such files that a promoted replica has %s',
+    async (files) => {
+      await using elsewhere = await testDatabase();
+      await using primary = await startMysql({ origin: 'local' });
+      await using topology = await Topology.start(primary);
+      const { app } = topology;
+      storeIn(app, elsewhere);
+      await app.deliver(1);
+      await topology.cut();
+      await topology.failOver();
+      await withoutGtids(app, 2);
+      if (files === 'purged') await purge(app);
+      await stopsUntilRepaired(app, 2);
+    },
+    120_000,
+  );
+
+  test('a MariaDB domain that was purged and deleted stops it', async () => {
+    await using elsewhere = await testDatabase();
+    await using app = await InitProject.create(await stock('mariadb'));
+    storeIn(app, elsewhere);
+    await app.deliver(1);
+    await app.sql('set gtid_domain_id = 7', row(2));
+    await purge(app);
+    await app.sql('flush binary logs delete_domain_id = (7)');
+    await purge(app);
+    await stopsUntilRepaired(app, 2);
+  });
+
+  test('a transaction that a MariaDB replica skipped stops it, although its domain has no later one', async () => {
+    await using primary = await startMariadb({ origin: 'local' });
+    await using topology = await Topology.start(primary);
+    const { app, replica } = topology;
+    const ignore = (table: string): Promise<unknown> =>
+      app.sqlOn(replica, 'stop replica', `set global replicate_ignore_table = '${table}'`, 'start replica');
+    await app.deliver(1);
+    await replica.catchUp();
+    app.server = replica;
+    await app.deliver(2);
+    await ignore(`${app.name}.outbox`);
+    await app.sql('set gtid_domain_id = 7', row(3));
+    await replica.catchUp();
+    await ignore('');
+    await app.insert(4);
+    await app.start();
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(app.ids).toEqual([1, 2]);
+    await app.accept(error);
+    await app.delivered(1, 2, 4);
+  }, 120_000);
+
+  test('so does one that it applied without logging, also after its promotion', async () => {
+    await using primary = await startMariadb({ origin: 'local' });
+    await using topology = await Topology.start(primary);
+    const { app, replica } = topology;
+    await app.deliver(1);
+    await replica.catchUp();
+    app.server = replica;
+    await app.deliver(2);
+    await topology.cut();
+    await app.insert(3);
+    // As a restart with log_slave_updates = OFF would leave it.
+    const [end] = await app.sql('select @@gtid_binlog_pos as gtid');
+    await topology.failOver();
+    await app.sql('set sql_log_bin = 0', row(3), `set global gtid_slave_pos = '${String(end?.['gtid'])}'`);
+    await stopsUntilRepaired(app, 3);
+  }, 120_000);
 });
 
 describe('the periodic check', () => {

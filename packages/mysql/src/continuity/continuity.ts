@@ -24,6 +24,7 @@ import { inCurrentMode } from './gtid-mode.js';
 import { foreign } from './identity.js';
 import { checkCoverage, type Coverage } from './log-coverage.js';
 import { positionAhead } from './stream-errors.js';
+import { unloggedDomains, unreadFiles } from './untraced.js';
 
 interface ContinuityRequest extends SourceTables {
   readonly sql: MysqlClient;
@@ -68,7 +69,13 @@ export async function checkContinuity(request: ContinuityRequest): Promise<Conti
   const check = { ...request, facts, watermark, files: await LogFiles.read(sql, facts.server) };
   const sameLog = await checkFile(check);
   const start = verified === undefined ? await resumeAt(check, sameLog) : await keepReading(check, sameLog);
-  return { ...coverage, lacksTable: table !== null && type === null, facts, start };
+  const doubts = [
+    ...coverage.doubts,
+    // An open dump has read the files that were purged behind it.
+    ...(verified === undefined ? await unreadFiles(check) : []),
+    ...(await unloggedDomains(check, coverage)),
+  ];
+  return { ...coverage, doubts, lacksTable: table !== null && type === null, facts, start };
 }
 
 /** Reports the findings of a check that has passed. Throws at a doubt that nobody has accepted. */

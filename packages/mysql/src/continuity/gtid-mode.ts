@@ -27,7 +27,7 @@ export async function inCurrentMode(
 }
 
 /** Only the next transaction matters: once a dump has started, the server reports anonymous ones itself. */
-async function startsAnonymous(sql: MysqlClient, starts: readonly FilePosition[]): Promise<boolean> {
+export async function startsAnonymous(sql: MysqlClient, starts: readonly FilePosition[]): Promise<boolean> {
   for (const start of starts) {
     const first = await transactionStarts(sql, start).next();
     if (first.done !== true) return first.value.gtid === '';

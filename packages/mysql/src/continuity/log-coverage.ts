@@ -12,6 +12,9 @@ import { MysqlSourceError } from '../config/errors.js';
 import { completeUpTo, LOG_OTHER_NODES, recover, setOffset } from '../config/remedies.js';
 import type { FilePosition } from '../position/position.js';
 
+/** MariaDB's filters by GTID domain, which say nothing about tables. */
+const DOMAIN_FILTERS = ['replicate_do_domain_ids', 'replicate_ignore_domain_ids'];
+
 export interface Coverage {
   /** The end of the log before the settings were read: the check is valid up to here. */
   readonly end: FilePosition;
@@ -112,7 +115,7 @@ export async function checkCoverage(
     end: status.at,
     isReplica: channels.length > 0 || mayHaveMore,
     filters: channels
-      .flatMap((channel) => FILTERS.map((filter) => channel.get(filter) ?? ''))
+      .flatMap((channel) => [...FILTERS, ...DOMAIN_FILTERS].map((filter) => channel.get(filter) ?? ''))
       .join(' ')
       .trim(),
     doubts: [

@@ -131,8 +131,7 @@ export class OutboxTracker {
     // A function is logged only if it changed rows, and the call does not say where.
     if (others.length === 0) return changedByStatement(verb, 'hidden');
     const usesDatabase = others.some((one) => this.#isBeside(one)) || this.#mayUseDatabase(others, statement);
-    if (usesDatabase === false || (this.#table.hasStandardCounter === true && !statement.generatedId))
-      return null;
+    if (usesDatabase === false) return null;
     if (this.#isSuspect(others, statement, usesDatabase)) return changedByStatement(verb, 'hidden');
     for (const target of others) {
       // Another application's database is accepted as a whole.

@@ -34,6 +34,7 @@ import { MysqlSourceError } from '../config/errors.js';
 import { derivedServerId, randomServerId, type Connector } from '../connection/connection.js';
 import { LongQueries } from '../connection/long-queries.js';
 import { checkContinuity } from '../continuity/continuity.js';
+import { UNREAD_FILES } from '../continuity/untraced.js';
 import { resumePoint } from '../continuity/resume-point.js';
 import { formatPoint, parseLogPosition, type LogPoint } from '../position/position.js';
 import { creationTimeOf } from '../protocol/file-creation.js';
@@ -221,6 +222,8 @@ class MysqlPruner extends SqlPruner implements OutboxPruner {
     const position = parseLogPosition(watermark);
     if (position === null || isUnrelated(position, this.#identity, now)) return null;
     const continuity = await checkContinuity({ sql, ...tables, position });
+    if (continuity.doubts.some(({ name }) => name === UNREAD_FILES))
+      return 'its offset precedes binlog files that it cannot read';
     return continuity.facts.gtids === facts.gtids ? null : 'gtid_mode has changed since pruning began';
   }
 

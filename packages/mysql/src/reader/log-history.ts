@@ -1,7 +1,6 @@
 import type { MysqlClient } from '@strandline/sql';
 import { readExecutedBefore } from '../catalog/binlog.js';
 import { LogFiles } from '../catalog/log-files.js';
-import type { ServerFacts } from '../catalog/server.js';
 import { MysqlSourceError } from '../config/errors.js';
 import { withSession } from '../connection/connection.js';
 import type { LogPoint } from '../position/position.js';
@@ -32,7 +31,7 @@ export async function pointBeforeTime(
   const { file, begun } =
     last === null ? await oldestOf(live, sql) : await withEarlierCommit(live, sql, names, last, seconds);
   const executed = await readExecutedBefore(sql, facts, file);
-  if (last === null && hasPurged(facts, file, executed))
+  if (last === null && hasPurged(file, executed))
     throw historyGone(`to ${isoTime(seconds)}`, { file, begun });
   return { at: { file, offset: 4, begun }, executed };
 }
@@ -77,9 +76,9 @@ async function lastBefore(
   return found;
 }
 
-/** Whether there were files before the oldest one. */
-function hasPurged({ gtids }: ServerFacts, file: string, executed: string): boolean {
-  return gtids ? executed !== '' : !/\.0*1$/.test(file);
+/** Whether there were files before the oldest one. Those from a time without GTIDs show only in its number. */
+function hasPurged(file: string, executed: string): boolean {
+  return executed !== '' || !/\.0*1$/.test(file);
 }
 
 async function oldestOf(live: LogOptions, sql: MysqlClient): Promise<DatedFile> {
