@@ -1,4 +1,4 @@
-import { databaseOf, type Source } from '@strandline/core';
+import { databaseOf } from '@strandline/core';
 import type { Pipeline } from 'strandline';
 import { expect } from 'vitest';
 import { internalsOf } from '../../../packages/pipeline/src/api/internals.js';
@@ -7,7 +7,7 @@ import { ORDER_ACCEPTED } from '../../../packages/recovery/src/ledger/records.js
 
 /** Records what `strandline setup --accept-order` does, for a pipeline that has no config file and uses the implied SQL store. */
 export async function acceptOrder(pipeline: Pipeline): Promise<void> {
-  const database = databaseOf(internalsOf(pipeline).options.source as Source);
+  const database = databaseOf(internalsOf(pipeline).options.source);
   const store = database?.store('own') ?? expect.fail('The source implies no SQL store.');
   try {
     const lists = store.idLists?.();
