@@ -334,3 +334,37 @@ test('a row with a UUID that a poller moves to another partition stops the pipel
   await expect(third.finished).rejects.toMatchObject(stop);
   expect([shop.keys.length, new Set(shop.keys).size]).toEqual([5, 5]);
 });
+
+describe('a row with a UUID is moved after a later event of its key', () => {
+  async function moved(
+    shop: Shop,
+    column: string,
+    type: string,
+    from: string,
+    to: string,
+  ): Promise<Pipeline> {
+    await shop.stage.sql(`drop table outbox;
+      create table outbox (id uuid default gen_random_uuid(), key text, payload text, ${column} ${type} default '${from}')
+        partition by list (${column});
+      create table one partition of outbox for values in ('${from}');
+      create table rest partition of outbox default`);
+    const pipeline = await shop.start();
+    await shop.stage.sql("insert into outbox (key, payload) values ('k', '1'), ('k', '2')");
+    await shop.untilCalls(2);
+    await shop.stage.sql(`update outbox set ${column} = '${to}' where payload = '1'`);
+    return pipeline;
+  }
+
+  test('to another tenant, which stops the pipeline', async () => {
+    await using shop = await Shop.create('postgres');
+    const pipeline = await moved(shop, 'tenant', 'text', 'a', 'b');
+    await expect(pipeline.finished).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+  });
+
+  test('to another creation time, which repeats its idempotency key', async () => {
+    await using shop = await Shop.create('postgres');
+    await moved(shop, 'created_at', 'timestamptz', '2020-01-01', '2021-01-01');
+    await shop.untilCalls(3);
+    expect(shop.keys[2]).toBe(shop.keys[0]);
+  });
+});

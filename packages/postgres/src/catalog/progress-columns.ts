@@ -19,3 +19,13 @@ export function progressColumns(columns: readonly ColumnFacts[]): string[] {
     })
     .map(({ name }) => name);
 }
+
+/**
+ * Whether recovery looks for a repeat of every id, at the cost of a look-up for each batch. An outbox that is partitioned only by its id
+ * or creation time is spared that. If such a column is updated after all, the row arrives again under its old idempotency key.
+ */
+export function rowsMayMove(columns: readonly ColumnFacts[], id: string): boolean {
+  return columns.some(
+    (one) => one.isPartitionKey === true && one.name !== id && !isCreationTime(candidateOf(one)),
+  );
+}

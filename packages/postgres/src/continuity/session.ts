@@ -13,7 +13,7 @@ import {
   checkPublication,
   publicationMissing,
 } from '../catalog/publication.js';
-import { progressColumns } from '../catalog/progress-columns.js';
+import { rowsMayMove } from '../catalog/progress-columns.js';
 import { inspectServer, type ServerFacts } from '../catalog/server.js';
 import { hasSlot, slotMissing, type SlotFacts } from '../catalog/slot.js';
 import { checkColumns } from '../protocol/row-mapper.js';
@@ -126,8 +126,8 @@ async function identify(
   }
   const outboxes = set && (await readOutboxes(sql, set, checked, request, server.version));
   const allowsExceptions = checked.allTables && server.version >= 190_000;
-  const rowsMayMove = tablesOf({ table, outboxes }, config).some(
-    (one) => progressColumns(one.table.columns).length > 0,
+  const mayMove = tablesOf({ table, outboxes }, config).some((one) =>
+    rowsMayMove(one.table.columns, one.outbox.id),
   );
   const identity = {
     ...ownerOf(server, request),
@@ -136,7 +136,7 @@ async function identify(
     table: table?.name ?? '',
     tableOid: table === null ? '' : String(table.oid),
     // Recovery then looks for a repeat of every id, not only of integers.
-    ...(rowsMayMove && { rowsMayMove: 'true' }),
+    ...(mayMove && { rowsMayMove: 'true' }),
     ...(allowsExceptions && { exceptionsSince: formatLsn(server.walEnd) }),
     ...(outboxes && { outboxes: outboxes.set.description, outboxesVersion: outboxes.fingerprint }),
   };
