@@ -226,25 +226,6 @@ describe("with visibility: 'logged'", () => {
     await reader.history.untilSucceeded(1);
     expect(reader.unseen).toEqual([...reader.history.succeeded]);
   });
-
-  test('nothing is asked', async () => {
-    await using db = await testDatabase(server.url);
-    const outbox = await createOutbox(db);
-    const history = new MemoryHistory();
-    const handler = new ScriptedHandler(history.record);
-    await using pipeline = definePipeline({
-      name: 'logged',
-      source: postgres({ ...outbox, visibility: 'logged' }),
-      offsets: memoryOffsets(),
-      log: new TestLog(),
-      handle: handler.handle,
-    });
-    await pipeline.start();
-    const questions = countQuestions();
-    await commitPaced(db, 500);
-    await history.untilSucceeded(500);
-    expect(questions()).toBe(0);
-  });
 });
 
 /** Commits transactions of one row, about 2,000 a second. */

@@ -205,13 +205,15 @@ export class Gate implements DecoderSink {
   /**
    * Whether every relevant change is announced by a Relation message. None precedes a logical message, or a row of one
    * partition after a change to another. Only from version 15 does one follow every change to a publication. None is
-   * sent for a new table of `outboxes` that the publication lacks.
+   * sent for a new table of `outboxes` that the publication lacks. A change after a transaction's last streamed row is left to
+   * `#pollVisibility`, which `visibility: 'logged'` does without.
    */
   #describesChanges(): boolean {
     const { table, outboxes, server } = this.#session;
     if (outboxes !== null) return false;
     if (table === null) return true;
-    return !table.partitioned && this.#options.request.config.messages === null && server.version >= 150_000;
+    const { messages, visibility } = this.#options.request.config;
+    return !table.partitioned && messages === null && visibility !== 'logged' && server.version >= 150_000;
   }
 
   /** No Relation message announces a change that a transaction makes after its last streamed row. */
@@ -253,8 +255,12 @@ export class Gate implements DecoderSink {
     this.#checked = checked;
     this.#visible = checked;
     for (const context of this.#unchecked) {
-      if (decoded.has(context) || (context.xid !== NO_TRANSACTION && checked.covers(context.xid)))
-        this.#unchecked.delete(context);
+      // The transaction that is replacing the table may be this one.
+      const isChecked =
+        context.xid === NO_TRANSACTION
+          ? decoded.has(context)
+          : checked.covers(context.xid) || (decoded.has(context) && changing === null);
+      if (isChecked) this.#unchecked.delete(context);
     }
     if (clock > this.#readAt) this.#readAt = clock;
     // A transaction that replaces the table locks writers out until it is visible, so only idle progress can pass it.
