@@ -362,9 +362,14 @@ export class MysqlSource implements Source {
 
   async #prepare(
     connector: Connector,
-    { pipeline, log, onDoubt }: Pick<OpenRequest, 'pipeline' | 'log' | 'onDoubt'>,
+    {
+      pipeline,
+      log,
+      onDoubt,
+      passesDrops,
+    }: Pick<LogReaderRequest, 'pipeline' | 'log' | 'onDoubt' | 'passesDrops'>,
   ): Promise<Omit<LiveLogOptions, 'start'> & { readonly reached: string }> {
-    const config = this.#config;
+    const config = passesDrops === true ? { ...this.#config, stopsAtDrop: undefined } : this.#config;
     const { reached, facts, tables, account } = await withSession(connector, async (sql) => ({
       reached: sql.session.server,
       facts: await inspectServer(connector, sql, config.metadata, this.#server),

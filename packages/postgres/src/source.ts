@@ -234,7 +234,7 @@ export class PostgresSource implements Source {
     const undoRestart: LogRecovery['undoRestart'] = () =>
       this.#asObserver(open, (request) => dropSlot({ ...request, config: this.#config }, open.signal));
     const findKeptLog: LogRecovery['findKeptLog'] = (saved) =>
-      this.#asObserver(open, (request) => findKeptSlot(request, saved));
+      this.#asObserver(open, (request) => findKeptSlot(request, saved, open.signal));
     const relate: LogRecovery['relate'] = (saved) =>
       this.#asObserver(open, (request) =>
         onNewSession(request, (server) => relateLog(server, request, saved, open.signal)),
@@ -376,7 +376,7 @@ export class PostgresSource implements Source {
   }
 
   #sessionRequest(
-    open: Pick<OpenRequest, 'pipeline' | 'log' | 'onDoubt'>,
+    open: Pick<LogReaderRequest, 'pipeline' | 'log' | 'onDoubt' | 'passesDrops'>,
     operation = operationOf(open),
   ): SessionRequest {
     const { slot, publication, connection, connectTimeout, silenceTimeout } = this.#config;
@@ -387,6 +387,7 @@ export class PostgresSource implements Source {
       publication: publication ?? defaultName,
       log: open.log,
       onDoubt: open.onDoubt,
+      passesDrops: open.passesDrops,
       connector: createConnector(
         connection,
         {

@@ -51,7 +51,7 @@ export { HORIZON_SCHEDULE } from './verify/horizon-keeper.js';
 export { ORDER_EVIDENCE } from './coverage/row-order.js';
 export { horizonOutlook, type HorizonOutlook } from './verify/horizon-outlook.js';
 export { NO_COMPARISON, OnGap } from './verify/on-gap.js';
-export { planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
+export { planEmptyRepair, planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
 export { answerReuses, openReuses } from './reuse/stops.js';
 export { acceptChanged } from './verify/changed-rows.js';
 export { acceptReformatted } from './verify/reformatted.js';

@@ -11,6 +11,13 @@ const DOTENV = ['--dotenv', '.env.strandline'];
 describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240_000 }, (kind) => {
   const isPostgres = kind === 'postgres';
   const insert = `insert into strandline_outbox (${isPostgres ? 'key' : '`key`'}, type) values ('a', 'paid')`;
+  const like = (table: string): string => (isPostgres ? `(like ${table} including all)` : `like ${table}`);
+  const recreate = [
+    `create table shape ${like('strandline_outbox')}`,
+    'drop table strandline_outbox',
+    `create table strandline_outbox ${like('shape')}`,
+    'drop table shape',
+  ];
   let server: EnvironmentServer;
 
   beforeAll(async () => {
@@ -196,14 +203,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await write('1');
     await runTo('1');
     await write('2');
-    const like = (table: string): string => (isPostgres ? `(like ${table} including all)` : `like ${table}`);
-    await as(
-      undefined,
-      `create table shape ${like('strandline_outbox')}`,
-      'drop table strandline_outbox',
-      `create table strandline_outbox ${like('shape')}`,
-      insert.replace('paid', '3'),
-    );
+    await as(undefined, ...recreate, insert.replace('paid', '3'));
     expect(await setUp(1)).toMatch(/a schema tool has dropped its outbox: run `strandline verify --repair/);
     if (by === 'a start') {
       expect(await start('run', ...DOTENV).exitCode()).toBe(1);
@@ -212,6 +212,32 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     }
     await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
     expect(seen()).toBe('123');
+  });
+
+  test('the repair delivers the log of an outbox that was recreated twice', async () => {
+    const { as, ends, write, setUp, runTo, seen } = await projecting('twice');
+    await write('1');
+    await runTo('1');
+    await write('2');
+    // On Postgres, 3 precedes the publication of its table, and so is in no log.
+    await as(undefined, ...recreate, insert.replace('paid', '3'));
+    await setUp(1);
+    await as(undefined, insert.replace('paid', '4'), ...recreate, insert.replace('paid', '5'));
+    await setUp(1);
+    await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+    await as(undefined, insert.replace('paid', '6'));
+    await runTo('6');
+    expect(seen()).toBe(isPostgres ? '12456' : '123456');
+  });
+
+  test('the repair delivers the log of an outbox that was lost with the store', async () => {
+    const { as, ends, setUp, runTo, seen } = await withLostStore('together');
+    await as(undefined, ...recreate, insert.replace('paid', '5'));
+    await setUp(1);
+    await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+    await as(undefined, insert.replace('paid', '6'));
+    await runTo('6');
+    expect(seen()).toBe('1456');
   });
 
   test('the waiting events of an outbox that was dropped with its schema wait for the repair', async () => {

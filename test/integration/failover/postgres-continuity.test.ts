@@ -80,6 +80,17 @@ describe('a change that keeps a row out of the stream', () => {
       await app.delivers(1, 2, 3, 4, 5);
     });
 
+    test('a repair continues in the log behind the gap', async () => {
+      await using app = await stoppedBeforeGap();
+      await app.sql(row(6), 'delete from outbox where id = 5');
+      await using pipeline = app.define();
+      await pipeline.repair({ review: () => undefined });
+      await app.start();
+      await app.sql(row(7));
+      await waitUntil('the last row is handled', () => app.ids.includes(7));
+      expect(app.ids).toEqual([1, 2, 3, 4, 5, 6, 7]);
+    });
+
     test('a repair delivers them first, and gives up none while their key is held', async () => {
       await using app = await stoppedBeforeGap();
       await using pipeline = app.define();
@@ -205,35 +216,48 @@ describe('a change that keeps a row out of the stream', () => {
     expect(app.ids).toEqual([1]);
   });
 
-  test.each([
-    ['a setting', INSERTS_OFF, INSERTS_ON],
-    ['the list of tables', `${ALTER} drop table outbox`, `${ALTER} add table outbox`],
-    ['a table swap', `alter table outbox rename to former; ${PLAIN}`, `${ALTER} add table outbox`],
-  ])('is found when it follows an event in a commit that waits for a standby: %s', async (_, off, on) => {
-    await using elsewhere = await testDatabase();
-    await using app = await Deployment.create(server);
-    // On this server the store's commits would wait too, and with them the offset.
-    app.settings = { deadLetters: deadLetters({ postgres: { url: elsewhere.url } }) };
-    await app.startWithRow();
-    await app.sql(
-      "alter system set synchronous_standby_names = 'absent'",
-      'select pg_reload_conf()',
-      'checkpoint',
-    );
-    await app.caughtUp();
-    // The server sends row 2 before other sessions learn of the change, so it does not describe the table again.
-    const committed = app.sql([row(2), off, row(3), on].join(';'));
-    try {
-      await app.until(`select from pg_stat_replication, pg_stat_activity
+  test.each(
+    (['committed', 'logged'] as const).flatMap(
+      (visibility) =>
+        [
+          ['a setting', visibility, INSERTS_OFF, INSERTS_ON],
+          ['the list of tables', visibility, `${ALTER} drop table outbox`, `${ALTER} add table outbox`],
+          [
+            'a table swap',
+            visibility,
+            `alter table outbox rename to former; ${PLAIN}`,
+            `${ALTER} add table outbox`,
+          ],
+        ] as const,
+    ),
+  )(
+    'is found when it follows an event in a commit that waits for a standby: %s, %s',
+    async (_, visibility, off, on) => {
+      await using elsewhere = await testDatabase();
+      await using app = await Deployment.create(server);
+      // On this server the store's commits would wait too, and with them the offset.
+      app.settings = { deadLetters: deadLetters({ postgres: { url: elsewhere.url } }) };
+      await app.startWithRow({ visibility });
+      await app.sql(
+        "alter system set synchronous_standby_names = 'absent'",
+        'select pg_reload_conf()',
+        'checkpoint',
+      );
+      await app.caughtUp();
+      // The server sends row 2 before other sessions learn of the change, so it does not describe the table again.
+      const committed = app.sql([row(2), off, row(3), on].join(';'));
+      try {
+        await app.until(`select from pg_stat_replication, pg_stat_activity
         where wait_event = 'SyncRep' and sent_lsn >= pg_current_wal_flush_lsn()`);
-    } finally {
-      await app.sql('alter system reset synchronous_standby_names', 'select pg_reload_conf()');
-      await committed;
-    }
-    await waitUntil('it judges the commit', () => app.ids.includes(2) || app.log.has('missed rows'));
-    expect(app.ids).toEqual([1]);
-    await app.failure('PG_PUBLICATION_CHANGED');
-  });
+      } finally {
+        await app.sql('alter system reset synchronous_standby_names', 'select pg_reload_conf()');
+        await committed;
+      }
+      await waitUntil('it judges the commit', () => app.ids.includes(2) || app.log.has('missed rows'));
+      expect(app.ids).toEqual([1]);
+      await app.failure('PG_PUBLICATION_CHANGED');
+    },
+  );
 
   test('stops a standby that takes over, and readers', async () => {
     await using app = await Deployment.create(server);

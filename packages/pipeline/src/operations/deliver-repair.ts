@@ -17,10 +17,13 @@ import {
 } from '@strandline/delivery';
 import {
   findOnlyInLog,
+  hasEventsBeforeGap,
   hasFinished,
+  HistoryNotes,
   holdReportOf,
   OwnerRecovery,
   RepairPlan,
+  type Doubt,
   type RepairOptions,
   type RepairReport,
   type VerifyContext,
@@ -32,6 +35,11 @@ export type Delivery = Pick<RepairReport, 'rows' | 'settled' | 'state'>;
 const POLL_INTERVAL = 100;
 /** Checks in a row that find nothing to run and no progress. Reading a page of rows, or parking a key, takes a moment. */
 const BLOCKED_POLLS = 20;
+
+const DROPPED: Doubt = {
+  code: 'deleted-rows',
+  problem: 'The outbox was dropped. Any of its events that the log lacks are lost, and cannot be listed.',
+};
 
 /**
  * Owns the pipeline until the offset has left the repair, without reading the log. If another process takes the pipeline
@@ -71,7 +79,11 @@ export async function deliverRepair(
 }
 
 /** Owns the pipeline as a start would, until the log has settled up to a gap or its present end. */
-export async function deliverLog(config: PipelineConfig, context: VerifyContext): Promise<void> {
+export async function deliverLog(
+  config: PipelineConfig,
+  context: VerifyContext,
+  passesDrops = false,
+): Promise<void> {
   const { recovery, outbox, signal, log } = context;
   log.info({}, 'delivering the events that precede the repair from the log');
   const end = await outbox.logEnd();
@@ -99,7 +111,7 @@ export async function deliverLog(config: PipelineConfig, context: VerifyContext)
   const { failure } = await own(config, context, {
     forRunner: (parts) => {
       const owner = new OwnerRecovery(parts);
-      const confirmed = { isConfirmed: true };
+      const confirmed = { isConfirmed: true, passesDrops };
       return overlay(owner, {
         open: async (request, progress) => upToGap(await owner.open({ ...request, ...confirmed }, progress)),
       });
@@ -112,9 +124,19 @@ export async function deliverLog(config: PipelineConfig, context: VerifyContext)
   if (failure !== null && recovery.gapOf(failure) === null) throw failure as unknown;
 }
 
-/** Like `deliverLog`, but throws if an event that a repair could not deliver is still waiting. */
+/**
+ * Like `deliverLog`, but throws if an event that a repair could not deliver is still waiting. It passes a drop of the outbox only for
+ * such events, because the log of a restored dump repeats the whole table.
+ */
 export async function deliverUpToGap(config: PipelineConfig, context: VerifyContext): Promise<void> {
   await deliverLog(config, context);
+  if ((await findOnlyInLog(context)) === null) return;
+  if (!(await hasEventsBeforeGap(context))) {
+    // No later comparison finds a gap that the offset has passed.
+    const notes = await HistoryNotes.read(context.lists, context.pipeline);
+    await notes.setDoubt('dropped outbox', DROPPED, { isAccepted: false });
+    await deliverLog(config, context, true);
+  }
   const event = await findOnlyInLog(context);
   if (event === null) return;
   throw new PipelineError(

@@ -28,6 +28,7 @@ import {
   CHANGED_IDS,
   Comparison,
   distinct,
+  findOnlyInLog,
   hasEventsBeforeGap,
   HistoryNotes,
   LogDoubts,
@@ -36,6 +37,7 @@ import {
   OnGap,
   openContext,
   openReuses,
+  planEmptyRepair,
   planRepair,
   refuteLog,
   REPEATS_TABLE,
@@ -71,6 +73,8 @@ const POLL = 250;
 
 const DECLARE_MOVE = advise`run ${strandline('verify', '--repair', '--failover')}, which records the move without a comparison.`;
 const MOVE_RISK = 'The repair moves the pipeline here, and stops it there.';
+const LOG_FIRST =
+  'It first delivers the log up to the gap, which has events whose rows are gone. If the table has older rows of their keys, those follow them.';
 
 type Approval = Pick<Parameters<PlanRequest['approve']>[0], 'report' | 'orderProblem' | 'hasOlderInLog'>;
 
@@ -250,11 +254,17 @@ export class VerifyOperations {
     const move = doubt?.kind === 'moved' ? [`${problemOf(doubt.error)} ${MOVE_RISK}`] : [];
     let isApproved = false;
     const isLost = context.isStoreLost === true;
-    // The log must not be delivered before a move is recorded, or before the parked events of a lost store.
-    let hasReadLog = move.length > 0 || isLost;
+    // The log must not be delivered before a move is recorded.
+    let hasReadLog = move.length > 0;
+    // The parked events of a lost store precede the log, so that comes first only if it would be lost.
+    const needsLog = async ({ gap }: VerifyReport): Promise<boolean> =>
+      !hasReadLog &&
+      gap?.kind === 'unusable' &&
+      ((!isLost && (await hasEventsBeforeGap(context))) || (await findOnlyInLog(context)) !== null);
+    const storeRisks = isLost ? [REPEATS_TABLE] : [];
     let reviewed: string | undefined;
     const confirm = async (report: VerifyReport): Promise<void> => {
-      const risks = [...move, ...(isLost ? [REPEATS_TABLE] : []), ...report.risks];
+      const risks = [...move, ...storeRisks, ...report.risks];
       if (reviewed !== risks.join()) await review(withPasteable({ ...report, risks }, context.pipeline));
       reviewed = risks.join();
     };
@@ -271,30 +281,34 @@ export class VerifyOperations {
       const isHarmless: IsHarmless = (one) =>
         isFenced(one) || (report.gap !== null && one.state === 'starting');
       await mustNotRun(this.#context, isHarmless);
+      const isLogFirst = await needsLog(report);
+      if (isLogFirst && isLost) storeRisks.push(LOG_FIRST);
       await confirm(report);
       // The review may have taken long.
       await mustNotRun(this.#context, isHarmless);
-      if (!hasReadLog && report.gap?.kind === 'unusable' && (await hasEventsBeforeGap(context)))
-        throw new EventsBeforeGap();
+      if (isLogFirst) throw new EventsBeforeGap();
       if (!hasReadLog && hasOlderInLog) throw new OlderEvents();
     };
     // Planning writes to the SQL store, which is production's if this is a copy. A comparison that only reads therefore comes first.
     if (move.length > 0 && isStoreShared === true)
       await confirm(await this.#compare({ signal: context.signal }, new LogDoubts(this.#config)));
-    const planWith = (onMissing: RepairOptions['onMissing']): Promise<PlannedRepair> =>
-      withRepairLock(context, async (locked) => {
+    const noteStore = (): Promise<void> => noteRepairOfStore(context);
+    const planWith = (onMissing: RepairOptions['onMissing'], isStoreLost: boolean): Promise<PlannedRepair> =>
+      withRepairLock({ ...context, isStoreLost }, async (locked) => {
         const error = await refuteLog(locked, 'repair');
         const refuted = error && asGap(error, 'unusable');
         hasReadLog ||= refuted !== null;
-        const ofStore = isLost && { planned: () => noteRepairOfStore(context) };
+        const ofStore = isStoreLost && { planned: noteStore };
         return planRepair({ ...locked, refuted }, { ...options, onMissing, approve, ...ofStore });
       });
-    const { at, ...plan } = await planWith(options.onMissing).catch(async (error: unknown) => {
-      if (error instanceof EventsBeforeGap) await deliverUpToGap(this.#config, context);
-      else if (error instanceof OlderEvents) await deliverLog(this.#config, context).catch(unlessDoubt);
+    const { at, ...plan } = await planWith(options.onMissing, isLost).catch(async (error: unknown) => {
+      if (error instanceof EventsBeforeGap) {
+        if (isLost) await withRepairLock(context, (locked) => planEmptyRepair(locked, noteStore));
+        await deliverUpToGap(this.#config, { ...context, isStoreLost: false });
+      } else if (error instanceof OlderEvents) await deliverLog(this.#config, context).catch(unlessDoubt);
       else throw error;
       hasReadLog = true;
-      return planWith(undefined);
+      return planWith(undefined, false);
     });
     // The move is recorded last, because a copy looks the same until the operator has confirmed it.
     if (move.length > 0) {

@@ -21,8 +21,11 @@ const SHORTEST_RECORD = 24n;
 const POLL_INTERVAL = 100;
 
 interface AuditRequest {
-  /** `unpublished`: inserts that the publication left out. `unlogged`: rows that entered the log only by SET LOGGED. */
-  readonly seek: 'unpublished' | 'unlogged';
+  /**
+   * `unpublished`: inserts that the publication left out. `unlogged`: rows that entered the log only by SET LOGGED. `published`: no
+   * gap, but only the last transaction with rows in the stream.
+   */
+  readonly seek: 'unpublished' | 'unlogged' | 'published';
   readonly tables: readonly TableFacts[];
   /** The table of the `outbox` option as it was at `from`. Null for tables of `outboxes`, which go by name alone. */
   readonly former: { readonly name: string; readonly oid: number } | null;
@@ -38,8 +41,14 @@ interface AuditRequest {
 
 type AuditResult = (
   | { readonly outcome: 'complete' }
-  /** The first transaction with missing rows. */
-  | { readonly outcome: 'gap'; readonly xid: string; readonly rows: number; readonly names: string }
+  /** The first transaction with missing rows. `behind` is its end, or that of a later one with missing rows. */
+  | {
+      readonly outcome: 'gap';
+      readonly xid: string;
+      readonly rows: number;
+      readonly names: string;
+      readonly behind: string;
+    }
   | {
       readonly outcome: 'unknown';
       readonly reason: string;
@@ -82,7 +91,7 @@ async function auditRange(
       const end = to ?? (await flushedEnd(sql));
       const all = await copy(audit.slot, 'test_decoding');
       // A copy of the copy starts at the same LSN, even if the original has moved meanwhile.
-      const streamed = await copy(all, audit.seek === 'unpublished' ? 'pgoutput' : 'test_decoding');
+      const streamed = await copy(all, audit.seek === 'unlogged' ? 'test_decoding' : 'pgoutput');
       await sql.query(withoutTimeout(skipStatement([all, streamed], audit.from)));
       for (let upTo = audit.from; upTo < end;) {
         upTo = end - upTo > STEP ? upTo + STEP : end;
@@ -169,6 +178,7 @@ interface StepResult {
   readonly xid: string | null;
   readonly rows: number;
   readonly names: string;
+  readonly behind: string;
   readonly last: string | null;
 }
 
@@ -178,6 +188,7 @@ function gapStatement(audit: AuditRequest, step: AuditStep): string {
   // A rewrite logs every row again. One that changed a column is harmless; one that did not is SET LOGGED.
   const keptColumns = `and not exists (select from pg_attribute
     where attrelid = ${oids} and attnum > 0 and age(xmin) between 0 and age(l.xid::xid))`;
+  const counts = { unpublished: '', unlogged: keptColumns, published: 'and false' };
   return `
     with recursive ${family(audit)},
       tables as (
@@ -188,9 +199,10 @@ function gapStatement(audit: AuditRequest, step: AuditStep): string {
       streamed as materialized (${seek === 'unlogged' ? loggedInserts(audit, step.streamed, step.upTo, false) : publishedInserts(audit, step)}),
       compared as materialized (
         select l.xid, l.lsn, (l.count - coalesce(s.count, 0))::float8 as rows, l.names
-        from logged l full join streamed s using (xid)),
-      gap as (select * from compared l where rows > 0 ${seek === 'unlogged' ? keptColumns : ''} order by lsn limit 1)
-    select xid, rows, names, (select max(c.lsn)::text from compared c where gap.lsn is null or c.lsn < gap.lsn) as last
+        from logged l full join streamed s using (xid) where ${seek === 'published' ? 's.count > 0' : 'true'}),
+      gap as (select * from compared l where rows > 0 ${counts[seek]} order by lsn limit 1)
+    select xid, rows, names, (select max(lsn)::text from compared where rows > 0) as behind,
+      (select max(c.lsn)::text from compared c where gap.lsn is null or c.lsn < gap.lsn) as last
     from (select) one left join gap on true`;
 }
 

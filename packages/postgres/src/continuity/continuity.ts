@@ -183,6 +183,21 @@ async function checkCoverage(
     onGap('PG_TABLE_CHANGED', `The table ${table.name} was replaced during the start snapshot.`);
   const former = { name: before['table'] ?? table.name, oid: Number(before['tableOid'] ?? table.oid) };
   const audit = { tables: [table], former, slot, from: from.lsn, signal };
+  if (wasReplaced(from, session) && request.passesDrops === true) {
+    // The stream ends at the first gap after the last event of a former table. The next check begins there.
+    const last = await auditLog(request, { ...audit, isFormerOnly: true, seek: 'published' });
+    const next = await auditLog(request, {
+      ...audit,
+      from: last.completeTo ?? from.lsn,
+      seek: 'unpublished',
+    });
+    onGap(
+      'PG_PUBLICATION_CHANGED',
+      `The table ${table.name} was replaced.`,
+      next.completeTo ?? last.completeTo,
+    );
+    return true;
+  }
   // The log may well be complete, but the dead letters are those of data that no longer exists, and would hold back the new rows.
   if (wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema') {
     const { completeTo } = await auditLog(request, { ...audit, isFormerOnly: true, seek: 'unpublished' });

@@ -9,6 +9,8 @@ export interface SessionRequest {
   readonly publication: string;
   readonly log: Logger;
   readonly onDoubt?: OnDoubt | undefined;
+  /** See `LogReaderRequest`. */
+  readonly passesDrops?: boolean | undefined;
   /** Runs the checks of a start, and changes nothing. */
   readonly dryRun?: boolean;
 }

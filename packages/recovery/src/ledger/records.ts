@@ -109,9 +109,9 @@ export type GapNote = Omit<Frozen<z.infer<typeof gap>>, 'state'> & {
 };
 
 /** The name of a doubt that concerns no gap. It is stored as a `GAP` without missing rows. */
-export type LoneDoubt = 'reused ids' | 'lost store' | `lost commits of epoch ${string}`;
+export type LoneDoubt = 'reused ids' | 'lost store' | 'dropped outbox' | `lost commits of epoch ${string}`;
 export const isLoneDoubt = (name: string): boolean =>
-  /^(?:reused ids$|lost store$|lost commits of epoch )/.test(name);
+  /^(?:reused ids$|lost store$|dropped outbox$|lost commits of epoch )/.test(name);
 
 /** By a hash of its name, the `order` of a doubt about the log, or else its text. See `coverage/log-doubts.ts`. `verify --accept` and the owner, 0.8.0. */
 export const ACCEPTED = kind('accepted:', { note: TEXT });

@@ -1,4 +1,4 @@
-import { isUndeliverable, type OutboxEvent } from '@strandline/core';
+import { isUndeliverable, type OffsetChange, type OutboxEvent } from '@strandline/core';
 import { AlreadySettled, inLog, ROWS_PER_QUERY } from '@strandline/delivery';
 import type { RowOrder } from '../coverage/row-order.js';
 import { checksumOf } from '../history/entries.js';
@@ -11,6 +11,9 @@ import type { MissingRow } from './report.js';
  * A gap can lie ahead of the offset. Suppose that the events 1 and 2 wait in the log when a migration recreates the outbox, and row 3
  * is inserted before the new table is published. A repair begins a new log and finds only row 3 in the table, so 1 and 2 must be
  * delivered before it.
+ *
+ * If the outbox is then recreated again, only the log has row 3. A repair cannot fill the gaps of a table that is gone, so the log is
+ * delivered past them.
  */
 
 /** Whether the log has unsettled events between the offset and its gap. */
@@ -19,9 +22,16 @@ export async function hasEventsBeforeGap(context: VerifyContext): Promise<boolea
   return false;
 }
 
-/** One of those events whose row is gone or has changed, so that a repair could not deliver it. */
-export async function findOnlyInLog(context: VerifyContext): Promise<OutboxEvent | null> {
-  for await (const events of unsettledEvents(context)) {
+/**
+ * An unsettled event whose row is gone or has changed, so that a repair could not deliver it.
+ *
+ * @param behindGap where to read. By default that is from the offset, and past the drops of the outbox.
+ */
+export async function findOnlyInLog(
+  context: VerifyContext,
+  behindGap?: OffsetChange,
+): Promise<OutboxEvent | null> {
+  for await (const events of unsettledEvents(context, { passesDrops: behindGap === undefined }, behindGap)) {
     const ids = events.map(({ id }) => id);
     for await (const [rows, from] of rowsWithIds(context.outbox, ids)) {
       const lacking = events.slice(from, from + rows.length).find((event, at) => !isRowOf(event, rows[at]));
@@ -76,12 +86,16 @@ function isRowOf(event: OutboxEvent, row: OutboxEvent | null = null): boolean {
   return (isUnordered || row.key === event.key) && checksumOf(row) === checksumOf(event);
 }
 
-async function* unsettledEvents(context: VerifyContext): AsyncGenerator<readonly OutboxEvent[]> {
+async function* unsettledEvents(
+  context: VerifyContext,
+  options: { readonly passesDrops?: boolean } = {},
+  start?: OffsetChange,
+): AsyncGenerator<readonly OutboxEvent[]> {
   const { source, outbox, recovery, pipeline, signal, log } = context;
-  const offset = inLog(await loadOffset(context));
+  const offset = start ?? inLog(await loadOffset(context));
   const from = { after: offset.watermark, identity: offset.identity };
   try {
-    await using reader = await source.reader({ pipeline, signal, log, from });
+    await using reader = await source.reader({ pipeline, signal, log, from, ...options });
     const settled = new AlreadySettled(offset, (a, b) => reader.compare(a, b));
     for await (const events of eventsUntil(reader, await outbox.logEnd(), signal))
       yield events.filter(({ position }) => !settled.covers(position));

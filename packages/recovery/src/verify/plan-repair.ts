@@ -18,7 +18,7 @@ import { distinct } from '../coverage/gaps.js';
 import { changeLog, restartIfLost } from './change-log.js';
 import { CheckProgress } from './check-progress.js';
 import { Comparison, missingRowOf, type Compared, type Restarted } from './comparison.js';
-import type { CheckedOffset, LockedContext, VerifyContext } from './context.js';
+import { loadOffset, type CheckedOffset, type LockedContext, type VerifyContext } from './context.js';
 import { ParkedKeys } from './parked-keys.js';
 import { recordedRanges } from './recorded-ranges.js';
 import { readAfter, type RemainingLog } from './remaining-log.js';
@@ -97,6 +97,21 @@ export async function planRepair(context: LockedContext, request: PlanRequest): 
   } finally {
     await planner.close(isInterrupted);
   }
+}
+
+/** Moves the offset to a repair without rows, so that a pipeline whose SQL store was lost can read its log before it repairs. */
+export async function planEmptyRepair(context: LockedContext, planned: () => Promise<void>): Promise<void> {
+  const { lists, pipeline } = context;
+  const before = await loadOffset(context);
+  const plan = new RepairPlan(lists, pipeline);
+  await plan.begin();
+  await (
+    await HistoryNotes.read(lists, pipeline)
+  ).setGap(plan.id, { state: 'compared', plan: plan.id, doubts: [] });
+  await plan.finish(0);
+  await planned();
+  const watermark = repairPosition({ plan: plan.id, row: 0, log: before.watermark });
+  await replaceOffset(context, before, { ...before, watermark });
 }
 
 interface Listed {

@@ -9,6 +9,7 @@ import {
 } from '@strandline/core';
 import { inLog, problemOf, rangesInLog, relationTo } from '@strandline/delivery';
 import { readIds, type OnIds } from '../repair/unread-ids.js';
+import { findOnlyInLog } from './before-gap.js';
 import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { describeHiddenFork } from './lost-events.js';
 import type { LogGap } from './report.js';
@@ -20,7 +21,8 @@ import type { LogGap } from './report.js';
  * - The log continues at 20. There is no gap.
  * - The log now begins at 50, as after a purge of the binlog. A repair takes the rows in between from the table, and
  *   resumes at 50.
- * - The server has another identity but has kept a log, as after `pg_upgrade`. A repair resumes in that log.
+ * - The server has another identity but has kept a log, as after `pg_upgrade`, or the log lacks rows between 30 and 40, and has
+ *   deleted ones after that. A repair resumes in that log.
  * - No usable log is left, as after the loss of a slot. A repair must begin a new one.
  */
 
@@ -94,6 +96,13 @@ async function readKeptLog(
     const kept = await recovery.findKeptLog(saved);
     if (kept === null) return unusable;
     const { resume } = kept;
+    if (kept.isBehindGap === true) {
+      // The table serves as well unless rows were deleted, and a new log can be replayed without meeting the gap.
+      const relation = await relationTo(context.source, context, saved, saved.identity);
+      if (relation.kind !== 'same' || (await findOnlyInLog(context, resume)) === null) return unusable;
+      await readAfter(context, resume, onIds);
+      return { ...unusable, resume };
+    }
     // A slot that was created before a dump was loaded would deliver the whole table again. So a log that has any
     // recorded id is not used.
     let recorded = 0;

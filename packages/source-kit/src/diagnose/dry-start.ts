@@ -26,6 +26,8 @@ export interface StartRequest extends OpenRequest {
    * dropped, because a developer's reset looks the same.
    */
   readonly isConfirmed?: boolean;
+  /** As for a reader. Only a confirmed repair sets it. */
+  readonly passesDrops?: boolean;
 }
 
 /** The result of a dry run. */

@@ -22,6 +22,8 @@ export interface LogReaderRequest {
   readonly from: LogStart;
   /** `from` is the pipeline's saved offset. Its identity then says how the log was configured there, as it does for an owner. */
   readonly isOffset?: boolean;
+  /** Reads on where the outbox was dropped, and past the gaps of a dropped table, which no repair can fill. */
+  readonly passesDrops?: boolean;
   /** Absent if the caller draws no conclusion from the absence of an event. */
   readonly onDoubt?: OnDoubt | undefined;
   /** Cancels the opening. If it aborts later, the reader closes. */

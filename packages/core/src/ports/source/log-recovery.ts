@@ -18,12 +18,17 @@ export type LogRelation =
   /** Another cluster, a reset binlog, or a restore to an unknown point: no position is known to be valid. */
   | { readonly kind: 'unrelated' };
 
-/** A log that was kept for the pipeline when its server got another identity, as a slot is by `pg_upgrade`. */
+/**
+ * A log that was kept for the pipeline when its server got another identity, as a slot is by `pg_upgrade`. On the offset's own server,
+ * it is the part behind the last gap.
+ */
 export interface KeptLog {
   /** Where it can be read from. */
   readonly resume: OffsetChange;
   /** It has every event after the saved offset. Otherwise it may begin later. */
   readonly isComplete: boolean;
+  /** The offset belongs to this server. */
+  readonly isBehindGap?: boolean;
 }
 
 /** Held while one process plans a repair. The server releases it when that process dies or stops responding. */
@@ -44,7 +49,7 @@ export interface LogRecovery {
    * A pipeline with a history then compares the table with the log before it delivers. Changes nothing.
    */
   isUnproven?(saved: OffsetSeed): Promise<boolean>;
-  /** Null if there is none, or the offset belongs to this server. Changes nothing, and throws as `reader` does. */
+  /** Null if there is none. Changes nothing, and throws as `reader` does. */
   findKeptLog?(saved: OffsetChange): Promise<KeptLog | null>;
   /** Waits for the pipeline's repair lock. Without it, concurrent repairs can make each other start over. */
   lock?(): Promise<RepairLock>;
