@@ -333,6 +333,26 @@ describe('a change that keeps a row out of the stream', () => {
     await app.delivers(1, 3, 2);
   });
 
+  test('a child table that exists only while the pipeline is stopped', async () => {
+    await using app = await Deployment.create(server);
+    await app.startWithRow();
+    await app.release();
+    await app.sql(
+      'create table child () inherits (outbox)',
+      "insert into child values (2, 'k')",
+      'drop table child',
+      row(3),
+    );
+    await app.start();
+    expect((await app.failure('PIPELINE_LOG_DOUBT')).message).toContain('has had a child table');
+    expect(app.ids).toEqual([1]);
+    await app.release();
+    await using operator = app.define();
+    await operator.verify({ accept: true });
+    await app.start();
+    await app.delivers(1, 3);
+  });
+
   test('is not passed while no slot is free to check the log', async () => {
     await using app = await Deployment.create(server);
     await app.startWithRow();

@@ -1,7 +1,7 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { STOCK } from '@strandline/test-kit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Deployment, MAPPING, row } from '../shared/postgres-deployment.js';
+import { connect, Deployment, MAPPING, row } from '../shared/postgres-deployment.js';
 
 let server: PostgresServer;
 beforeAll(async () => {
@@ -19,6 +19,11 @@ const ATTACH = 'alter table outbox attach partition staged for values from (3) t
 test.each([
   ['while it runs', false, [CREATE, STAGE, ATTACH]],
   ['in the transaction that fills it, while it is stopped', true, [`${CREATE}; ${STAGE}; ${ATTACH}`]],
+  [
+    'after a savepoint has filled it',
+    false,
+    [`begin; ${CREATE}; savepoint s; ${STAGE}; release s; ${ATTACH}; commit`],
+  ],
 ])(
   'a table with rows that is attached %s stops the pipeline until a repair',
   async (_, stops, statements) => {
@@ -40,6 +45,21 @@ test.each([
     await app.delivers(1, 2, 3, 4, 5);
   },
 );
+
+test('rows that were committed while the attaching transaction was open are noticed', async () => {
+  await using app = await Deployment.create(server, `${PARTITIONED}; ${CREATE}`);
+  await using migration = await connect(app.admin);
+  await app.startWithRow();
+  await migration.query('begin; select pg_current_xact_id()');
+  await app.sql(STAGE);
+  await app.caughtUp();
+  await app.release();
+  await migration.query(`${ATTACH}; commit`);
+  await app.sql(row(4));
+  await app.start();
+  await app.failure('PIPELINE_LOG_DOUBT');
+  expect(app.ids).toEqual([1]);
+});
 
 test('a repair that precedes that stop delivers the older events of the log first', async () => {
   await using app = await Deployment.create(server, PARTITIONED);

@@ -202,7 +202,8 @@ export class Deployment implements AsyncDisposable {
   async follow({ remedy }: StrandlineError, words: string): Promise<void> {
     const sentence = remedy.split(/\. |\n/).find((text) => text.includes(words)) ?? expect.fail(remedy);
     await this.release();
-    const commands = /(?:select|alter table|insert into|create publication) [^;]+;|`strandline [^`]+`/g;
+    const commands =
+      /(?:select|analyze|alter table|insert into|create publication) [^;]+;|`strandline [^`]+`/g;
     for (const [command] of sentence.matchAll(commands)) {
       await using pipeline = this.define();
       if (command.startsWith('`strandline offsets reset')) await pipeline.offset.reset();

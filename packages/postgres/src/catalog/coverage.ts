@@ -18,7 +18,7 @@ export interface Coverage {
   readonly tableOid: string;
   /** Changes when the table or a partition is rewritten, which is the only trace that SET LOGGED leaves. */
   readonly storage: string;
-  /** Changes when a partition is created, attached or removed. */
+  /** Changes when a partition is created, attached or removed. For a plain table it is 0, unless that has had a child since its last ANALYZE. */
   readonly partitions: string;
 }
 
@@ -55,7 +55,7 @@ export function coverageStatement(publication: string, table: TableFacts | null,
     with recursive
       publication as (select oid, xmin, xmax from pg_publication where pubname = ${postgresLiteral(publication)}),
       outbox as (
-        select xmax, ${FAMILY_COLUMNS} from pg_class where relname = (${name}::name[])[2]
+        select xmin, xmax, ${FAMILY_COLUMNS} from pg_class where relname = (${name}::name[])[2]
           and relnamespace = (select oid from pg_namespace where nspname = (${name}::name[])[1])),
       lineage as (select oid from outbox union all select relid from outbox o, pg_partition_ancestors(o.oid) where relid <> o.oid),
       family as (
@@ -78,8 +78,8 @@ export function coverageStatement(publication: string, table: TableFacts | null,
       ) as "publicationVersion",
       coalesce((select oid::text from outbox), '') as "tableOid",
       coalesce(sum(c.relfilenode::int8) filter (where c.relfilenode <> c.oid), 0)::text as storage,
-      coalesce(sum((select xmin::text::int8 from pg_inherits where inhrelid = c.oid)) filter (where c.relispartition), 0)::text
-        as partitions,
+      coalesce(sum((select xmin::text::int8 from pg_inherits where inhrelid = c.oid)) filter (where c.relispartition),
+        (select xmin::text::int8 from outbox where relkind = 'r' and relhassubclass), 0)::text as partitions,
       coalesce(bool_or(c.relkind <> 'p' and (c.relpersistence <> 'p' or c.relkind <> 'r'
         or (not c.relispartition and c.oid <> (select oid from outbox)))), false) as defective,
       (select min(what) from (

@@ -269,7 +269,7 @@ function checkLogged({ name, sqlName, persistence, unlogged: [partition], child 
     throw new PostgresSourceError(
       'PG_TABLE_INHERITED',
       `Other tables inherit from ${name}. The log records their rows under their own names, so those rows would not be delivered.`,
-      `Make it a partitioned table, or end the inheritance: alter table ${child} no inherit ${sqlName}; To deliver the child's rows, after those already in the log: insert into ${sqlName} overriding system value select * from ${child};`,
+      `Make it a partitioned table, or end the inheritance: alter table ${child} no inherit ${sqlName}; analyze ${sqlName}; To deliver the child's rows, after those already in the log: insert into ${sqlName} overriding system value select * from ${child};`,
     );
   }
 }

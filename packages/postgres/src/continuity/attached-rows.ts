@@ -27,23 +27,34 @@ interface Attachment {
 /**
  * The doubts about partitions that were attached within the slot's log, and have a row that is older than that. The stream lacks such a
  * row, unless the partition was part of the outbox before. One that was attached empty raises no doubt, whatever it has got since.
+ *
+ * An older row can have a later transaction id, as when a savepoint has written it. If it committed after the checkpoint, the log shows
+ * that. Otherwise its id precedes the end of a snapshot in which the attaching transaction was still open.
+ *
+ * @param checkedIn `xmin:xmax` of the snapshot in which the partitions were last found unchanged
+ * @param mayLackRows audits the unread log
  */
 export async function findAttachedRows(
   sql: pg.Client,
   table: TableFacts,
   slot: string,
+  checkedIn: string | undefined,
+  mayLackRows: () => Promise<boolean>,
 ): Promise<DoubtAhead[]> {
   const { rows: attachments } = await sql.query<Attachment>(
     `select p.relid::text as name, p.relid::oid::text as oid, i.xmin::text, i.cmin::text,
        pg_get_partition_constraintdef(p.relid) as bounds, array(select relid::oid from pg_partition_tree(p.relid))::text as leaves
      from pg_partition_tree($1::oid) p join pg_inherits i on i.inhrelid = p.relid, pg_replication_slots s
      where p.level > 0 and s.slot_name = $2 and age(i.xmin) between 0 and age(s.catalog_xmin)
-       and exists (select from pg_partition_tree(p.relid) where pg_relation_size(relid) > 0)`,
+       and exists (select from pg_partition_tree(p.relid) where pg_relation_size(relid) > 0)
+     order by age(i.xmin)`,
     [table.oid, slot],
   );
   const doubts: DoubtAhead[] = [];
+  let audit: Promise<boolean> | undefined;
   for (const attachment of attachments) {
-    if (!(await mayHaveOlderRow(sql, table, attachment))) continue;
+    if (!(await mayHaveOlderRow(sql, table, attachment, checkedIn)) && !(await (audit ??= mayLackRows())))
+      continue;
     const { name, oid, xmin } = attachment;
     doubts.push({
       name: `rows attached with ${oid} in ${xmin}`,
@@ -60,9 +71,14 @@ async function mayHaveOlderRow(
   sql: pg.Client,
   table: TableFacts,
   { xmin, cmin, bounds, leaves }: Attachment,
+  checkedIn = '',
 ): Promise<boolean> {
+  const [, oldest, next] = /^(\d+):(\d+)$/.exec(checkedIn) ?? [];
+  const age = (xid = '0'): string => `age('${xid}'::xid8::xid)`;
+  const wasPassed =
+    oldest === undefined ? 'false' : `age(attached.xmin) <= ${age(oldest)} and age(o.xmin) > ${age(next)}`;
   const statement = `select from ${table.sqlName} o, (select '${xmin}'::xid as xmin, ${cmin} as cmin) attached
-    where ${bounds ?? 'true'} and o.tableoid = any ('${leaves}'::oid[]) and ${precedes('o', 'attached')} limit 1`;
+    where ${bounds ?? 'true'} and o.tableoid = any ('${leaves}'::oid[]) and (${precedes('o', 'attached')} or ${wasPassed}) limit 1`;
   try {
     return (await sql.query(withoutTimeout(statement))).rows.length > 0;
   } catch (error) {

@@ -30,6 +30,7 @@ const FINGERPRINT = [
   'tableOid',
   'storage',
   'partitions',
+  'checkedIn',
   'outboxesVersion',
   'exceptionsSince',
 ];
@@ -102,8 +103,10 @@ export async function checkContinuity(
   const tableSince = wasReplaced(from, session)
     ? formatLsn(session.server.walEnd)
     : from.identity['tableSince'];
+  const { checkedIn } = from.identity;
   const identity = {
     ...session.identity,
+    ...(checkedIn !== undefined && { checkedIn }),
     ...(tableSince !== undefined && { tableSince }),
     ...(auditedTo > 0n && { auditedTo: formatLsn(auditedTo) }),
   };
@@ -295,14 +298,21 @@ async function checkOutboxes(
   return true;
 }
 
-/** Finds the changes that may have given a partitioned outbox rows, of which no audit can tell whether they are events. */
+/** Finds the changes that may have given the outbox rows through another table, of which no audit can tell whether they are events. */
 async function checkPartitions(
   session: CheckedSession,
-  { config }: SessionRequest,
+  request: SessionRequest,
   from: ContinuityPoint,
-  { slot }: SlotAccess,
+  { slot, signal }: SlotAccess,
 ): Promise<DoubtAhead[]> {
   const [{ sql, table, identity: now }, before] = [session, from.identity];
+  // No comparison can settle this, because the rows have left with their table.
+  if (table?.partitioned === false && before['partitions'] === '0' && now.partitions !== '0')
+    request.onDoubt?.({
+      name: `child of ${now.tableOid} in ${now.partitions}`,
+      problem: `The table ${table.name} has had a child table, whose rows are not in the stream.`,
+      remedy: 'If the child still exists, insert its events into the outbox.',
+    });
   const doubts: DoubtAhead[] = [];
   const swap =
     table?.partitioned === true && wasReplaced(from, session) && (await findSwap(sql, before, now));
@@ -314,8 +324,19 @@ async function checkPartitions(
       remedy: REPAIR_ROWS,
     });
   if (['partitions', 'outboxesVersion'].some((field) => (before[field] ?? now[field]) !== now[field]))
-    for (const one of tablesOf(session, config))
-      if (one.table.partitioned) doubts.push(...(await findAttachedRows(sql, one.table, slot)));
+    for (const { table: one } of tablesOf(session, request.config).filter((each) => each.table.partitioned)) {
+      const audit = {
+        seek: 'unpublished',
+        tables: [one],
+        former: one,
+        slot,
+        from: from.lsn,
+        signal,
+      } as const;
+      const mayLackRows = async (): Promise<boolean> =>
+        (await auditLog(request, audit)).outcome !== 'complete';
+      doubts.push(...(await findAttachedRows(sql, one, slot, before['checkedIn'], mayLackRows)));
+    }
   return doubts;
 }
 

@@ -15,7 +15,7 @@ import { afterCatalogChange } from '../continuity/catalog-change.js';
 import type { SlotAccess, ContinuityPoint } from '../continuity/checkpoint.js';
 import { checkContinuity, type Continuity, type GapAhead } from '../continuity/continuity.js';
 import { markFields, type ReadMark } from '../continuity/read-mark.js';
-import type { CheckedSession } from '../continuity/session.js';
+import { tablesOf, type CheckedSession } from '../continuity/session.js';
 import { maxLsn, minLsn, type Lsn } from '../position/lsn.js';
 import { comparePositions, logPoint, readBound } from '../position/position.js';
 import { TransactionSnapshot } from '../position/transaction-snapshot.js';
@@ -100,6 +100,8 @@ export class Gate implements DecoderSink {
     const fields = markFields({ ...mark, to, lastEvent, at: this.#readAt });
     const identity = {
       ...this.#session.identity,
+      ...(this.#checked !== null &&
+        this.#isPartitioned && { checkedIn: this.#checked.text.split(':', 2).join(':') }),
       ...this.#doubts?.fingerprint,
       ...this.#gap?.fingerprint,
       ...fields,
@@ -192,6 +194,10 @@ export class Gate implements DecoderSink {
     if (this.#options.request.config.visibility === 'logged' && context.hasLargeObjects !== true) return true;
     return this.#visible?.covers(context.xid) === true;
   };
+
+  get #isPartitioned(): boolean {
+    return tablesOf(this.#session, this.#options.request.config).some(({ table }) => table.partitioned);
+  }
 
   /** The catalog has no position for a change, so the ids of the transactions decide. They wrap around. */
   #followsDoubt({ xid }: TransactionContext): boolean {
