@@ -1,4 +1,4 @@
-import type { HistoryEntry, HistoryStore, HistoryRead, Position } from '@strandline/core';
+import type { HistoryEntry, HistorySpan, HistoryStore, HistoryRead, Position } from '@strandline/core';
 import { PipelineError, recordedPosition, storedAs, type PipelineConfig } from '@strandline/delivery';
 import type { Step } from './sequence.js';
 import { entriesBetween } from './spans.js';
@@ -30,6 +30,30 @@ export async function* entriesOf(
     const entries = keys === undefined ? page : page.filter(({ key }) => keys.has(key));
     if (entries.length > 0) yield entries;
   }
+}
+
+/**
+ * The entries that a replay delivers. A store that goes back in time meanwhile merely has no further page, so the end of the entries
+ * counts only if the history is still as new as the timeline.
+ */
+export async function* replayedEntries(
+  timeline: Timeline,
+  stretch: Stretch,
+  keys: ReadonlySet<string> | undefined,
+): AsyncGenerator<readonly HistoryEntry[]> {
+  yield* entriesOf(timeline, stretch, { keys, content: true });
+  await presentSpans(timeline);
+}
+
+/** The spans as they are stored now. Throws `REPLAY_INCOMPLETE` if the history has lost writes since the timeline was read. */
+export async function presentSpans({ request, revision }: Timeline): Promise<readonly HistorySpan[]> {
+  const state = await request.history.store.state(storedAs(request));
+  if ((state?.revision ?? 0) >= revision) return state?.spans ?? [];
+  throw new PipelineError(
+    'REPLAY_INCOMPLETE',
+    'A failover or restore has taken the history back in time while the replay was reading it.',
+    'Let the pipeline catch up, and run the same command again.',
+  );
 }
 
 /** The stretch's entries in pages, which may include keys that were not asked for. */

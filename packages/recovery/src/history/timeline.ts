@@ -65,6 +65,8 @@ export class Timeline {
   readonly steps: readonly Step[];
   readonly notes: HistoryNotes;
   readonly nextSpan: number;
+  /** Of the history, as it was read. */
+  readonly revision: number;
   /** All stored spans, rebased onto the present log. A span that a failover has cut or voided may be missing from `steps`. */
   readonly spans: readonly HistorySpan[];
   /** The saved offset; null for a partition. */
@@ -82,7 +84,7 @@ export class Timeline {
     const compare: Compare = (a, b) => state.compare(a, b);
     // Load the offset before the spans, so that its mark is stale only if the span has grown past it.
     const offset = request.partition === undefined ? await request.offsets.load(name) : null;
-    const stored = (await request.history.store.state(name))?.spans ?? [];
+    const { spans: stored = [], revision = 0 } = (await request.history.store.state(name)) ?? {};
     const released = await releasedOffset(request, state);
     const marked = withMark(withMark(stored, offset && inLog(offset), compare), released, compare);
     const end = recordedEnd(marked);
@@ -98,6 +100,7 @@ export class Timeline {
       offset,
       notes,
       nextSpan,
+      revision,
       spans,
       compare,
       steps: sequenceOf(spans, compare),
@@ -107,7 +110,7 @@ export class Timeline {
   private constructor(
     parts: Pick<
       Timeline,
-      'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'spans' | 'compare' | 'steps'
+      'request' | 'state' | 'offset' | 'notes' | 'nextSpan' | 'revision' | 'spans' | 'compare' | 'steps'
     >,
   ) {
     this.request = parts.request;
@@ -115,6 +118,7 @@ export class Timeline {
     this.offset = parts.offset;
     this.notes = parts.notes;
     this.nextSpan = parts.nextSpan;
+    this.revision = parts.revision;
     this.spans = parts.spans;
     this.compare = parts.compare;
     this.steps = parts.steps;

@@ -31,9 +31,10 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     ...(option === 'fromTable' && after === undefined && { fromTable: true }),
   };
   const { rewinds } = faults;
-  const broken = (rule: string, detail: string): void => {
-    if (!exempt('outdatedAnswer', faults.rewinds !== rewinds)) oracle.broken(rule, detail);
-  };
+  const isOutdated = (applies: boolean): boolean =>
+    exempt('outdatedAnswer', applies && faults.rewinds !== rewinds);
+  const broken = oracle.broken.bind(oracle);
+  const lostBefore = new Set(world.discarded);
   const traceless = new Set(oracle.owed.filter((row) => isTraceless(world, row)));
   const expected = new ReplayOracle(
     oracle,
@@ -105,6 +106,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   // The history has a repair's rows at the place of the repair, so a range after it must say that it may lack them.
   const reportsRepair = JSON.stringify(outcome.value).includes('lies just before the range');
   const mayLack = (row: Row): boolean =>
+    isOutdated(world.discarded.has(row)) ||
     exempt('deletedWithoutTrace', traceless.has(row)) ||
     exempt('expiredEvents', !isWhole && isExpired(row)) ||
     (reportsRepair && !isWhole && after !== undefined && world.database.omitted.has(row));
@@ -114,7 +116,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     kept.flatMap(({ replayed }) => replayed),
     (row) => isWhole || isKept(row),
     mayLack,
-    (row) => world.discarded.has(row) && !isUnplaced(world, row),
+    (row) => world.discarded.has(row) && !isOutdated(!lostBefore.has(row)) && !isUnplaced(world, row),
     (row) => !isComplete && reportsOrder && repaired.has(row.id),
   );
   return outcome;

@@ -6,10 +6,10 @@ import type {
   SourceBatch,
   SourceIdentity,
 } from '@strandline/core';
-import { isLogPosition, recordedPosition, storedAs, withFields } from '@strandline/delivery';
+import { isLogPosition, recordedPosition, withFields } from '@strandline/delivery';
 import { isUnchecked } from '../../coverage/unchecked-log.js';
 import type { Step } from '../../history/sequence.js';
-import { entriesOf } from '../../history/stretches.js';
+import { presentSpans, replayedEntries } from '../../history/stretches.js';
 import { withCorrections } from './corrected-log.js';
 import { gapError, unrestorableError } from '../report/incomplete.js';
 import { LogSlice } from './log-slice.js';
@@ -115,7 +115,7 @@ export class RouteReader implements LogReader {
     if (step === null) return;
     const pages =
       leg.restored?.map((events) => ({ events, failed: [] })) ??
-      restorer.restore(entriesOf(timeline, leg, { keys, content: true }));
+      restorer.restore(replayedEntries(timeline, leg, keys));
     // Events that the planning has kept were all read before now, so one check for expiry covers them.
     let isChecked = false;
     for await (const { events, failed } of pages) {
@@ -157,8 +157,8 @@ export class RouteReader implements LogReader {
    * Throws if entries of the leg have expired in spite of the pin. The pin lapses if the store is unreachable for long.
    */
   async #checkNotExpired(leg: Leg, { span, isTable }: Step): Promise<void> {
-    const { request, compare } = this.#options.timeline;
-    const spans = (await request.history.store.state(storedAs(request)))?.spans ?? [];
+    const { compare } = this.#options.timeline;
+    const spans = await presentSpans(this.#options.timeline);
     const after = spans.find(({ id }) => id === span.id)?.after;
     const isKept =
       after === span.after ||

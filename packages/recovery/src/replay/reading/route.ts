@@ -10,7 +10,7 @@ import {
 import { UNKNOWN_KEY } from '@strandline/delivery';
 import { entryOf } from '../../history/entries.js';
 import type { Restorer, Unrestorable } from '../../history/restore.js';
-import { entriesOf, type Stretch } from '../../history/stretches.js';
+import { entriesOf, replayedEntries, type Stretch } from '../../history/stretches.js';
 import type { Timeline } from '../../history/timeline.js';
 import { isUnchecked, mayHaveChangedServer } from '../../coverage/unchecked-log.js';
 import { unrestorableError, type Omissions } from '../report/incomplete.js';
@@ -158,9 +158,7 @@ async function unrestorableIn(
   // The first of each key, or only the very first if all keys are read.
   const ofKeys = new Map<string, Unrestorable>();
   const kept: OutboxEvent[] = [];
-  for await (const { events, failed: gone } of restorer.restore(
-    entriesOf(timeline, stretch, { keys, content: true }),
-  )) {
+  for await (const { events, failed: gone } of restorer.restore(replayedEntries(timeline, stretch, keys))) {
     timeline.request.opening.signal.throwIfAborted();
     const lost =
       omissions.mode === 'rebuild' && timeline.request.partition === undefined

@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** Replays, and what they report as complete. */
@@ -1059,5 +1060,9 @@ export const replays: readonly Found[] = [
         commands: [{ at: 3_781, kind: 'offset forward' }],
       },
     ),
+  },
+  {
+    name: 'a restore of the SQL store ended the entries that a rebuild was reading',
+    scenario: recoveryScenarioOf(900301694),
   },
 ];
