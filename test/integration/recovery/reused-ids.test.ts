@@ -1,4 +1,4 @@
-import { databaseKinds, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { databaseKinds, TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import { PermanentError, type HandlerContext, type OutboxEvent, type Pipeline } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
@@ -182,6 +182,20 @@ describe.each(databaseKinds)('on %s', (kind) => {
     await (await shop.start()).deadLetters?.retry({ state: 'waiting' });
     await shop.untilCalls(3);
     expect(shop.keys).toEqual(['1', '1', reused(1)]);
+  });
+
+  test('a replay that begins ahead of the pipeline stops at an id that the log before it has', async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    await (await shop.start()).stop();
+    await shop.insert(1);
+    await stage.sql('truncate table outbox');
+    const { head } = await stage
+      .source()
+      .inspect({ pipeline: stage.name, signal: new AbortController().signal, log: new TestLog() });
+    await shop.insert(1);
+    await expect(shop.replayedKeys(head)).rejects.toMatchObject({ code: 'HISTORY_IDS_REUSED' });
+    expect(shop.keys).toEqual([]);
   });
 
   test('ids that commit out of order, also across a restart, are no reuse', async () => {

@@ -24,6 +24,12 @@ export const EXEMPTIONS = {
     sentence: 'An id is not known to be used if both the log and the history have lost its event.',
     neededBy: ['recovery', 'a failover takes the history back with the outbox, and its ids are taken again'],
   },
+  unrecordedId: {
+    page: 'docs/guides/verify.md',
+    sentence:
+      'Such an id counts as used if it is at most 1,000, and either its row was there at the upgrade or all known ids are at least twice as high.',
+    neededBy: ['recovery', 'a very low id commits late, after a time without a history'],
+  },
   undoneErasure: {
     page: 'docs/guides/changing-events.md',
     sentence:

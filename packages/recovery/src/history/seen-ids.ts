@@ -43,10 +43,12 @@ export class SeenIds {
   readonly #saved = new Map<string, IntegerId>();
   /** Every event was recorded, by a release that keeps the highest and the expired ids. */
   #isComplete: boolean;
-  #isOpen = false;
+  /** The spans that 0.7.0 has written last get no highest ids before `open`. Until then they show that nothing was checked. */
+  readonly #unchecked: Set<number>;
 
   /** @param identity the source's. Its `highestIds` are all that a release up to 0.7.0 has saved. */
   constructor(spans: readonly HistorySpan[], identity: SourceIdentity) {
+    this.#unchecked = new Set(spans.filter((span) => !isChecked(span)).map(({ id }) => id));
     const own = spans.map((span) => HIGHEST.decode(span.identity[HIGHEST_FIELD] ?? ''));
     this.#isComplete = own.every((one) => one?.isComplete === true);
     const ofSource = [identity, ...spans.map((span) => span.identity)].flatMap(
@@ -67,9 +69,9 @@ export class SeenIds {
     this.#isComplete = false;
   }
 
-  /** From now on the spans get the highest ids. Until then, a span without them still shows that its events were not checked. */
+  /** The dead letters have been checked. */
   open(): void {
-    this.#isOpen = true;
+    this.#unchecked.clear();
   }
 
   /** Infinity if it is unknown. */
@@ -113,7 +115,7 @@ export class SeenIds {
 
   /** The span with the highest ids, of this session's tables first. */
   savedIn(span: HistorySpan): HistorySpan {
-    if (!this.#isOpen) return span;
+    if (this.#unchecked.has(span.id)) return span;
     const all = [...new Set([...this.#tables.keys(), ...this.#saved.keys()])].flatMap((table) => {
       const id = this.#tables.get(table)?.highest ?? this.#saved.get(table);
       return id === Infinity || id === -Infinity ? [] : [[table, String(id)] as const];

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import {
+  compareIdentities,
   identityKey,
   isUndeliverable,
   UNDELIVERABLE_CHECKSUM,
@@ -190,7 +191,10 @@ async function recordedInsert(
     position === undefined || (!span.obsolete && stream.compare(entry.position, position) > 0);
   // A span names the last server that has extended it.
   const isHere = serverIn(span) === serverIn(stream) && isAfter(notes.serverSince(stream.identity));
-  const isGone = isVoid(span, spans) || (isCut(span) && isAfter(span.through));
+  // Two positions of one span can be compared even after a move, unless that was to another kind of database.
+  const isComparable = compareIdentities(span.identity, stream.identity, 'source') === 'same';
+  const isCutOff = isCut(span) && isComparable && stream.compare(entry.position, span.through) > 0;
+  const isGone = isVoid(span, spans) || isCutOff;
   return { ...insertOf(entry, isHere ? serverIn(stream) : null), ...(isGone && { isGone }) };
 }
 

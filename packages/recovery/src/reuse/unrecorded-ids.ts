@@ -3,8 +3,10 @@
  * recording them, and on MySQL did not save the highest id.
  */
 import { CLOCK_TOLERANCE, type OutboxEvent } from '@strandline/core';
+import type { Compare } from '@strandline/delivery';
 import type { HistoryNotes } from '../history/notes.js';
 import { tableOfId, type SeenIds } from '../history/seen-ids.js';
+import { logSpans } from '../history/spans.js';
 import type { Insert } from '../ledger/records.js';
 import { baselineLists, idsOf } from '../repair/baseline.js';
 import { integerOf, type IntegerId } from '../support/id-runs.js';
@@ -43,14 +45,16 @@ export async function addUnrecorded(
   const mayHaveForgotten = hasUnrecordedPast(records.notes) || records.notes.hasDeletedRows;
   // An event that is older than a span may be an unrecorded one that comes again.
   const since = Math.max(0, ...records.spans().map((span) => Date.parse(span.since ?? '') || 0));
+  const compare: Compare = (a, b) => records.stream.compare(a, b);
+  const start = logSpans(records.spans(), compare).at(-1)?.after;
+  const isRecent = (event: OutboxEvent): boolean =>
+    timeOf(event) > since - CLOCK_TOLERANCE && start !== undefined && compare(event.position, start) > 0;
   const unknown = events.flatMap((event) => {
     const [id, inserts] = [integerOf(event.id), earlier.get(nameOf(event))];
     return id === null || inserts?.length !== 0 || isFromTable(event) ? [] : { event, id, inserts };
   });
   for (const [table, ofTable] of Map.groupBy(unknown, ({ event }) => event.table)) {
-    const small = ofTable.filter(
-      ({ event, id }) => mayHaveForgotten && id <= SMALL && timeOf(event) > since - CLOCK_TOLERANCE,
-    );
+    const small = ofTable.filter(({ event, id }) => mayHaveForgotten && id <= SMALL && isRecent(event));
     const [first] = ofTable;
     if (first === undefined || (small.length === 0 && seen.floor(table) !== Infinity)) continue;
     const { lowest, highest, listed } = await knownIds(

@@ -1,7 +1,7 @@
 import type { HistorySpan } from '@strandline/core';
 import { Random } from '@strandline/test-kit/random';
 import { expect, test } from 'vitest';
-import { SeenIds } from '../../src/history/seen-ids.js';
+import { isChecked, SeenIds } from '../../src/history/seen-ids.js';
 import { IdRuns, integerOf } from '../../src/support/id-runs.js';
 
 const SPAN: HistorySpan = { id: 1, identity: {}, after: '0', through: '9', since: null, obsolete: false };
@@ -32,8 +32,6 @@ test('runs hold the same ids as a set, and join when the holes are filled', () =
 test('a late id needs no look-up, unless an earlier session may have read it', () => {
   const first = new SeenIds([], {});
   expect([5, 2, 9, 3, 5].map((id) => first.add('a', id))).toEqual(['new', 'new', 'new', 'new', 'again']);
-  expect(first.savedIn(SPAN)).toBe(SPAN);
-  first.open();
   const second = new SeenIds([first.savedIn(SPAN)], {});
   expect([9, 4, 12, 10].map((id) => second.add('a', id))).toEqual(['unknown', 'unknown', 'new', 'new']);
   expect(second.add('b', 1)).toBe('new');
@@ -55,4 +53,7 @@ test('the history of an earlier release has the highest ids of its source, or ev
   expect([seen.add('a', 7), seen.add('a', 8), seen.add('b', 8)]).toEqual(['unknown', 'new', 'unknown']);
   seen.bound('b', 8);
   expect(seen.add('b', 9)).toBe('new');
+  expect(isChecked(seen.savedIn(SPAN))).toBe(false);
+  seen.open();
+  expect(isChecked(seen.savedIn(SPAN))).toBe(true);
 });

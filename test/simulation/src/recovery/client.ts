@@ -153,7 +153,7 @@ export class Client {
 
   #noteKey(row: Row, event: OutboxEvent, ctx: HandlerContext, restores: number): void {
     const knowsHistory = this.#recordsHistory && restores === this.#world.storeRestores;
-    this.#world.keys.given(row, event, ctx.idempotencyKey, knowsHistory ? (ctx.sessionId ?? '') : null);
+    this.#world.keys.given(row, event, ctx, knowsHistory ? (ctx.sessionId ?? '') : null);
   }
 
   /** A session reads the holds before its first call. */

@@ -1,4 +1,4 @@
-import type { OutboxEvent } from '@strandline/core';
+import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
 import { nameOf, PIPELINE } from './oracle.js';
@@ -11,6 +11,8 @@ interface Use {
   readonly entries: Set<string>;
   /** The sessions that have read it from the log. */
   readonly sessions: Set<string>;
+  /** The live handler has had it. */
+  isLive: boolean;
 }
 
 /**
@@ -23,6 +25,8 @@ interface Use {
 export class IdempotencyKeys {
   readonly #world: World;
   readonly #uses = new Map<string, Use[]>();
+  /** The pipeline has stopped at an id without a record of an earlier insert. */
+  #hasDoubted = false;
   /** Every entry that the store's history has had, and the key of each row. A restore takes both back. */
   #recorded = new Set<string>();
   #keys = new Map<Row, { readonly key: string; readonly use: Use }>();
@@ -44,7 +48,12 @@ export class IdempotencyKeys {
   }
 
   /** @param session null for one that may know nothing of the present history */
-  given(row: Row, event: OutboxEvent, key: string, session: string | null): void {
+  given(
+    row: Row,
+    event: OutboxEvent,
+    { idempotencyKey: key, replay }: HandlerContext,
+    session: string | null,
+  ): void {
     const { oracle, rows } = this.#world;
     if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
       if (!this.#mayLookNew(row))
@@ -54,18 +63,22 @@ export class IdempotencyKeys {
     let use = uses.find((one) => one.row === row);
     if (use === undefined) {
       for (const other of uses) {
-        const isStored = this.#isRecorded(other) || this.#world.letterOf(other.row) !== null;
+        // A replay beyond a gap cannot know the ids before it, and what the pipeline stores of its row later has another key.
+        const isBeyondGap = !other.isLive && other.row.n > row.n && this.#world.faults.hasLostLog;
+        const isStored =
+          !isBeyondGap && (this.#isRecorded(other) || this.#world.letterOf(other.row) !== null);
         const isKnown = session !== null && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }
-      use = { row, entries: new Set(), sessions: new Set() };
+      use = { row, entries: new Set(), sessions: new Set(), isLive: false };
       uses.push(use);
     }
     const before = this.#keys.get(row);
     if (session !== null && before !== undefined && before.key !== key && this.#isRecorded(before.use))
       if (!this.#mayLookNew(row))
         oracle.broken('a redelivery has another idempotency key', `${nameOf(row)}: ${before.key}, ${key}`);
+    use.isLive ||= !replay;
     use.entries.add(entryName(event));
     if (session === null) return;
     if (event.transaction.id === row.transaction && this.#world.letterOf(row) === null)
@@ -82,7 +95,11 @@ export class IdempotencyKeys {
       const use = this.#keys.get(row)?.use;
       return use !== undefined && this.#isRecorded(use);
     };
-    if (ofId.length < 2 || ofId.every(isSettledOn))
+    // A late commit with a very low id cannot be told from a counter that has started over.
+    const isFarBelow =
+      ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#world.wasHistoryOff;
+    if (exempt('unrecordedId', isFarBelow)) this.#hasDoubted = true;
+    else if (ofId.length < 2 || ofId.every(isSettledOn))
       if (!exempt('unacceptedReformat', this.#world.wereTextsRestored || this.#world.hasUnaccepted))
         oracle.broken('a redelivery stops the pipeline', message);
   }
@@ -91,8 +108,14 @@ export class IdempotencyKeys {
     const world = this.#world;
     return (
       exempt('unacceptedReformat', world.wereTakenForNew || row.n < world.reformattedBelow) ||
-      exempt('undeletedRow', world.mayBeForgotten(row))
+      exempt('undeletedRow', world.mayBeForgotten(row)) ||
+      exempt('unrecordedId', this.#hasDoubted && (this.#isLate(row) || row.n < world.oracle.unrecordedBelow))
     );
+  }
+
+  /** A higher id has committed before it. */
+  #isLate({ n, id }: Row): boolean {
+    return this.#world.rows.slice(0, n).some((row) => Number(row.id) > Number(id));
   }
 
   #isRecorded({ entries }: Use): boolean {

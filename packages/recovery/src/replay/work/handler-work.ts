@@ -122,7 +122,7 @@ export class HandlerWork implements ReplayWork {
     try {
       const { environment } = this.#options.config;
       const identity = environment && (await environment.identity());
-      const ids = await replayCheck(this.#options.config, this.#options.stream);
+      const ids = await replayCheck(this.#options.config, this.#options.stream, this.#options);
       await this.#markStarted();
       await this.#holds?.start();
       await this.#session.run(identity, ids);

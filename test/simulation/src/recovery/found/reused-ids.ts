@@ -128,6 +128,18 @@ export const reusedIds: readonly Found[] = [
     name: 'the rows were reformatted between a failover and the check of the new log',
     scenario: recoveryScenarioOf(812100643),
   },
+  {
+    name: 'a very low id commits late, after a time without a history',
+    scenario: recoveryScenarioOf(900300922),
+  },
+  {
+    name: 'a repair after a move took a new row for a commit that an earlier failover had lost',
+    scenario: recoveryScenarioOf(900300409),
+  },
+  {
+    name: 'the spans lost their highest ids at a move',
+    scenario: recoveryScenarioOf(900301628),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
