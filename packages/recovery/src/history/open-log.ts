@@ -17,15 +17,21 @@ export async function openUpTo(
   }
 }
 
-/** Throws `REPLAY_INCOMPLETE` if the end of a range was fixed on a former server, and the present one lacks it. */
+/**
+ * Throws `REPLAY_INCOMPLETE` if the end of a range was fixed on a former server, and the present one lacks it, or does not guarantee
+ * that its log has the same events up to there.
+ */
 export async function requireEnd(
   source: Source,
   request: Omit<LogReaderRequest, 'from'>,
   end: OffsetSeed,
   present: SourceIdentity,
 ): Promise<void> {
-  if (!isSameServer(present, end.identity) && (await isDiscarded(source, request, end).catch(() => true)))
+  if (isSameServer(present, end.identity)) return;
+  if (await isDiscarded(source, request, end).catch(() => true))
     throw rangeChangedError('A failover has discarded the end of the range.');
+  if ((await (await source.recovery?.(request))?.isUnproven?.(end)) === true)
+    throw rangeChangedError('The server has changed, and its log may have other events in the range.');
 }
 
 export function rangeChangedError(problem: string): PipelineError {

@@ -1065,4 +1065,8 @@ export const replays: readonly Found[] = [
     name: 'a restore of the SQL store ended the entries that a rebuild was reading',
     scenario: recoveryScenarioOf(900301694),
   },
+  {
+    name: 'a replay was planned on one server, and read the shifted log of another',
+    scenario: recoveryScenarioOf(900402323),
+  },
 ];
