@@ -171,18 +171,19 @@ export class ReuseCheck implements IdCheck {
     const known = (await earlierInserts(this.#parts, [event])).get(nameOf(event)) ?? [];
     const isOwn = ({ transaction }: Insert): boolean => isSameRecord(transaction, event.transaction);
     const entry = { ...entryOf(event, true), ...(isUndeliverable && { checksum: UNDELIVERABLE_CHECKSUM }) };
-    const own = { ...insertOf(entry, onlyServer(this.#parts)), ...known.find(isOwn) };
+    const { server = onlyServer(this.#parts), isGone } = known.find(isOwn) ?? {};
+    const own = { ...insertOf(entry, server), ...(isGone && { isGone }) };
     const others = known.filter((one) => !isOwn(one));
-    // A later reading of the table has the letter's own row, unless its key differs. The row may have been updated.
-    const isOwnRow = (one: Insert): boolean =>
-      isFromTable(one) &&
-      timeOf(one) >= timeOf(event) &&
+    // A row may have been updated before it was read from the table, so only its key can show that it is another one.
+    const mayBeOwnRow = (one: Insert): boolean =>
+      (isFromTable(event) || (isFromTable(one) && timeOf(one) >= timeOf(event))) &&
       (isUndeliverable || isAlike({ ...one, checksum: null }, event, this.#rules));
+    const rivals = others.filter((one) => one.reuse === undefined && !mayBeOwnRow(one));
     const highest = this.#parts.seen.highest(event.table);
     const suspect = { id: integerOf(event.id) ?? Infinity, wasRead: false, highest };
-    const judged = others.some(isOwnRow) ? own : this.#judge(event, own, suspect, others);
+    const judged = rivals.length === 0 ? own : this.#judge(event, own, suspect, rivals);
     if (typeof judged === 'function') throw await judged();
-    const insert = { ...own, ...insertOf(entry, own.server), ...(!others.includes(judged) && judged) };
+    const insert = others.includes(judged) ? own : judged;
     if (insert.reuse !== undefined) await this.#raiseBound(event.table, suspect);
     await this.#store([[nameOf(event), [...others, insert].sort((a, b) => timeOf(a) - timeOf(b))]]);
   }

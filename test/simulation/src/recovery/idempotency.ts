@@ -63,8 +63,7 @@ export class IdempotencyKeys {
     let use = uses.find((one) => one.row === row);
     if (use === undefined) {
       for (const other of uses) {
-        // A replay beyond a gap cannot know the ids before it, and what the pipeline stores of its row later has another key.
-        const isBeyondGap = !other.isLive && other.row.n > row.n && this.#world.faults.hasLostLog;
+        const isBeyondGap = other.row.n > row.n && this.#isBeyondGap(other);
         const isStored =
           !isBeyondGap && (this.#isRecorded(other) || this.#world.letterOf(other.row) !== null);
         const isKnown = session !== null && (isStored || other.sessions.has(session));
@@ -76,7 +75,10 @@ export class IdempotencyKeys {
     }
     const before = this.#keys.get(row);
     if (session !== null && before !== undefined && before.key !== key && this.#isRecorded(before.use))
-      if (!this.#mayLookNew(row))
+      if (
+        !this.#mayLookNew(row) &&
+        !exempt('unrecordedInsert', this.#isBeyondGap(before.use) && !before.key.includes(':'))
+      )
         oracle.broken('a redelivery has another idempotency key', `${nameOf(row)}: ${before.key}, ${key}`);
     use.isLive ||= !replay;
     use.entries.add(entryName(event));
@@ -109,8 +111,14 @@ export class IdempotencyKeys {
     return (
       exempt('unacceptedReformat', world.wereTakenForNew || row.n < world.reformattedBelow) ||
       exempt('undeletedRow', world.mayBeForgotten(row)) ||
-      exempt('unrecordedId', this.#hasDoubted && (this.#isLate(row) || row.n < world.oracle.unrecordedBelow))
+      // The operator has answered that the ids have started over, which covers those without a record.
+      exempt('unrecordedId', this.#hasDoubted)
     );
+  }
+
+  /** Only a replay has had it, which cannot know the ids before a gap. What the pipeline stores of the row later may have another key. */
+  #isBeyondGap({ isLive, row }: Use): boolean {
+    return !isLive && this.#world.faults.hasLostLog && this.#world.hasOldId(row);
   }
 
   /** A higher id has committed before it. */

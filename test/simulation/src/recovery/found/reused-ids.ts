@@ -140,6 +140,10 @@ export const reusedIds: readonly Found[] = [
     name: 'the spans lost their highest ids at a move',
     scenario: recoveryScenarioOf(900301628),
   },
+  {
+    name: "a repair's dead letter took the key of a later row with its id",
+    scenario: recoveryScenarioOf(900400334),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
