@@ -11,12 +11,14 @@ import {
   resetting,
   strandline,
   type DeadLetterStore,
+  type Offset,
   type OffsetSeed,
   type Remedy,
 } from '@strandline/core';
+import { storedAs, type PipelineConfig } from '../config/config.js';
 import { PipelineError } from '../support/errors.js';
 import { isLogPosition, repairOf } from '../support/position.js';
-import { recordsOf } from '../support/progress.js';
+import { decodeProgress, recordsOf } from '../support/progress.js';
 
 interface Stores {
   readonly name: string;
@@ -71,6 +73,36 @@ export function lostStoreError(
       ...(databaseOf(source) === undefined ? [] : [[COPY, resetting(name)] as const]),
       ...further,
       [canVerify ? 'it was lost, and the handler must not get the rows again' : LOST, giveUp],
+    ),
+  );
+}
+
+/** A partition's offset has no room for the record `lettersWait`, so this bookmark stands for it. No command lists it. */
+export const HAS_STORE = 'dead-letters';
+
+/** A partition has no checkpoint, so only the loss of its whole store shows. An operator answers by moving the offset. */
+export async function refuseLostPartition(config: PipelineConfig, offset: Offset): Promise<void> {
+  const [{ partition, deadLetters, offsets }, name] = [config, storedAs(config)];
+  if (partition === undefined || !decodeProgress(offset).isCommitted) return;
+  if ((await deadLetters?.checkpoints?.load(name)) !== null) return;
+  if ((await offsets.bookmarks.get(name, HAS_STORE)) === null) return;
+  throw new PipelineError(
+    'PIPELINE_STORE_BEHIND',
+    `The SQL store ${deadLetters?.name ?? ''} has no record of the partition ${name}, which has run with a store. Its dead letters may be missing.`,
+    question(
+      'What has happened to the SQL store?',
+      ['it is elsewhere, or has a backup', 'correct deadLetters, or restore that backup.'],
+      [
+        LOST,
+        givingUp(
+          advise`run ${strandline('offsets', 'set', 'earliest')}, which delivers the whole log again.`,
+          'only the dead letters that the log no longer has',
+        ),
+      ],
+      [
+        'it was lost, and the handler must not get the events again',
+        givingUp(advise`run ${strandline('offsets', 'set', offset.watermark)}.`, PARKED_EVENTS),
+      ],
     ),
   );
 }

@@ -10,6 +10,7 @@ import {
 import { firstCheckpoint } from '../checkpoint/first-checkpoint.js';
 import { versionOf, type ControlMemory } from '../checkpoint/control-memory.js';
 import { deadLetterPages, moveEarlierDeadLetters } from '../checkpoint/earlier-dead-letters.js';
+import { HAS_STORE, refuseLostPartition } from '../checkpoint/lost-store.js';
 import type { ClaimedProgress } from '../checkpoint/progress.js';
 import { storedAs, type PipelineConfig } from '../config/config.js';
 import { checkKeyMapping } from '../dead-letters/key-mapping-guard.js';
@@ -88,12 +89,12 @@ export async function claimStore(request: ClaimRequest): Promise<Ownership> {
 
 async function claimDeadLetters(request: ClaimRequest): Promise<ClaimedTable | null> {
   const { config, stream, progress, signal, log } = request;
+  await refuseLostPartition(config, stream.offset);
   const claimed = unlessFenced(await claimTable(config, stream.offset));
   if (claimed === null) return null;
-  // A partition's offset has no room for the record `lettersWait`, so this bookmark stands for it. No command lists it.
   if (config.partition !== undefined)
     await config.offsets.bookmarks.create(storedAs(config), {
-      name: 'dead-letters',
+      name: HAS_STORE,
       position: stream.offset.watermark,
       identity: {},
       committedAt: null,

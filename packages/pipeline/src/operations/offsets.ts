@@ -152,7 +152,9 @@ export class OffsetOperations implements OffsetClient {
     const read = await this.#load();
     const state = await this.#trustedLog();
     const { position, identity } = await stamped(await locate(target, state, this.#context), state);
-    const settled = read && (await withSettledAhead(this.#config, read));
+    // A partition may be at its earliest position already, with the dead letters of a lost store among its ranges.
+    const isWhole = target === 'earliest' && this.#config.partitioned !== undefined;
+    const settled = read === null || isWhole ? null : await withSettledAhead(this.#config, read);
     const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];
     return this.#replace(read, { identity, watermark: position, completed }, state, review);
   }

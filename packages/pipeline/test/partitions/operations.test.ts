@@ -1,4 +1,5 @@
 import { PermanentError, StrandlineError, type DeadLetter } from '@strandline/core';
+import { MemoryDeadLetters } from '@strandline/test-kit';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { PipelineOptions } from '../../../delivery/src/config/options.js';
 import { until } from '../../../delivery/test/helpers/fixtures.js';
@@ -93,6 +94,30 @@ describe('the dead letters of a partitioned pipeline', () => {
     expect(harness.callLog.at(-1)).toBe('p2 fine 1-3');
     expect(second.pipeline.status().parked).toBe(1);
     expect(await second.pipeline.deadLetters?.counts()).toEqual({ keys: 1, waiting: 2, skipped: 0 });
+  });
+
+  it.each([
+    ['earliest' as const, ['1-1', '1-2']],
+    [{ position: '1:1' }, ['1-2']],
+  ])('are missed when the store is lost, until the offset is set to %j', async (target, ids) => {
+    const inStore = (letters: MemoryDeadLetters) => withDeadLetters({ deadLetters: letters.store() });
+    const [lost, empty] = [0, 1].map(() => new MemoryDeadLetters(Date.now, { checkpoints: true })) as [
+      MemoryDeadLetters,
+      MemoryDeadLetters,
+    ];
+    failBad();
+    const first = await harness.started([1], inStore(lost));
+    harness.group.append(1, 'bad1');
+    await settled(first, '1:1');
+    await harness.stop();
+    harness.callLog.length = 0;
+    harness.group.append(1, 'bad1');
+    const { pipeline } = harness.process([1], inStore(empty));
+    await expect(pipeline.start().then(() => pipeline.finished)).rejects.toThrow(/set earliest[^]*set 1:1/);
+
+    await harness.process([], inStore(empty)).pipeline.offset.set(target);
+    await settled(await harness.started([1], inStore(empty)), '1:2');
+    expect(harness.callLog.map((call) => call.split(' ')[2])).toEqual(ids);
   });
 
   it('share parking.concurrency across the partitions of a process', async () => {
