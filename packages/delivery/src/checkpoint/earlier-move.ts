@@ -25,8 +25,6 @@ export function refuseEarlierMove(
   if (replaced === null || !(saved === null ? isEarlierReset(replaced) : isEarlierMove(saved, replaced)))
     return;
   if (saved?.watermark === checkpoint) return;
-  const again =
-    saved === null ? strandline('offsets', 'reset') : strandline('offsets', 'set', saved.watermark);
   throw new PipelineError(
     'PIPELINE_STORE_BEHIND',
     `An earlier release ${saved === null ? 'reset the offset' : `moved the offset to ${saved.watermark}`} at ${replaced.replacedAt}. ` +
@@ -42,7 +40,13 @@ export function refuseEarlierMove(
             )
           : "delete the pipeline's offset from the offset store, to resume at the checkpoint.",
       ],
-      ['it has not', givingUp(advise`run ${again}.`, 'any events that the change skips')],
+      [
+        'it has not',
+        givingUp(
+          advise`run ${saved === null ? strandline('offsets', 'reset') : strandline('offsets', 'set', saved.watermark)}.`,
+          'any events that the change skips',
+        ),
+      ],
     ),
   );
 }

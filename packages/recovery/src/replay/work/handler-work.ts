@@ -7,6 +7,7 @@ import {
   strandline,
   type Position,
   type Strand,
+  type Witness,
 } from '@strandline/core';
 import { stopWatchingWrites, succeeded } from '@strandline/core/mistakes';
 import { pause } from '@strandline/core/timing';
@@ -23,7 +24,6 @@ import {
   succeededIn,
   type AnyHandler,
 } from '@strandline/delivery';
-import type { ReplayWitnesses } from '../inbox/replay-witnesses.js';
 import { replayCheck } from '../../reuse/in-replay.js';
 import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
@@ -45,7 +45,10 @@ interface HandlerWorkOptions extends OpenReplayRequest {
   readonly tally: Tally;
   readonly handover: Handover | null;
   readonly handledKeys?: HandledKeys | null;
-  readonly witnesses?: ReplayWitnesses | null;
+  readonly witnesses?: {
+    readonly inherited: readonly Witness[];
+    save(own: readonly Witness[]): Promise<void>;
+  } | null;
   /** For a replay of several keys, in which one key can fail while the others finish. */
   readonly group?: {
     guard(handle: AnyHandler): AnyHandler;
