@@ -1,9 +1,16 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { asReader, databaseKinds, readerOf } from '@strandline/test-kit';
-import { deadLetters, memoryOffsets, type Pipeline } from 'strandline';
+import { deadLetters, memoryOffsets, type Pipeline, type PipelineOptions } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import { acceptOrder } from '../shared/accept-order.js';
 import { MAPPING, TenantStage } from '../shared/tenant-stage.js';
+
+/** The key has rows in several tables, so a snapshot stops until their order is accepted. */
+async function acceptSnapshot(stage: TenantStage, options: Partial<PipelineOptions> = {}): Promise<void> {
+  const stopped = stage.start({ start: 'snapshot' }, options).then(({ finished }) => finished);
+  await expect(stopped).rejects.toMatchObject({ code: 'PIPELINE_ORDER_UNKNOWN' });
+  await acceptOrder(stage.define({ start: 'snapshot' }, options));
+}
 
 describe.each(databaseKinds)('several tables on %s', (kind) => {
   const prefix = kind === 'postgres' ? 'PG' : 'MYSQL';
@@ -162,8 +169,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
       if (isStuck) throw new Error('not yet');
       stage.handled.push(event);
     };
-    // The key has rows in several tables.
-    await acceptOrder(stage.define());
+    await acceptSnapshot(stage);
     const first = await stage.start({ start: 'snapshot' }, { handle, retry: { attempts: 1_000 } });
     await stage.until('the snapshot is stuck', () => isStuck);
     await first.stop();
@@ -210,7 +216,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
 
     const items = await define().destroy();
     expect(items.filter(({ outcome }) => outcome !== 'removed')).toEqual([]);
-    await acceptOrder(define());
+    await acceptSnapshot(stage, { history: { payloads: true } });
     const withPayloads = await stage.start({ start: 'snapshot' }, { history: { payloads: true } });
     await stage.until('the rows are recorded again', () => {
       const { settled, unsaved } = withPayloads.status();

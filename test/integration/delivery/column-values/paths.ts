@@ -72,15 +72,22 @@ export class Paths implements AsyncDisposable {
 
   /** The rows of a start snapshot, and their replay, which finds them in the table by the ids in the history. */
   async snapshot(count: number): Promise<{ snapshot: OutboxEvent[]; replayOfTable: OutboxEvent[] }> {
-    const run = this.#define('snapshot');
-    // Keys recur in several tables.
-    await acceptOrder(run.pipeline);
-    await run.pipeline.start();
-    await this.#handled(run, count);
+    const deliver = async (): Promise<OutboxEvent[]> => {
+      const run = this.#define('snapshot');
+      await run.pipeline.start();
+      await this.#handled(run, count);
+      return run.events;
+    };
+    const snapshot = await deliver().catch(async (error: unknown) => {
+      // A key can have rows in several tables.
+      if ((error as { code?: string }).code !== 'PIPELINE_ORDER_UNKNOWN') throw error;
+      await acceptOrder(this.#define('snapshot').pipeline);
+      return deliver();
+    });
     const again = this.#define('snapshot');
     const replay = await again.pipeline.replay({ from: 'earliest' });
     await replay.finished;
-    return { snapshot: run.events, replayOfTable: again.events };
+    return { snapshot, replayOfTable: again.events };
   }
 
   /** Reads the table as a repair does: it lists the ids, and then looks them up. */
