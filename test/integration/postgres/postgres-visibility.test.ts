@@ -9,7 +9,6 @@ import {
   PostgresCommitWitness,
   recorded,
   rowsOf,
-  ScriptedHandler,
   testDatabase,
   TestLog,
   waitUntil,
