@@ -38,6 +38,7 @@ function sourceOf(config: PostgresConfig, address: Pick<PostgresOptions, 'url' |
     settings: () => ({
       ...commonSettings(config, connection.options),
       url: address.url ?? null,
+      hasMessages: config.messages !== null,
       // The table also has the rows that a publication's filter leaves to other pipelines.
       start: config.filtered ? 'now' : config.start,
       slot,

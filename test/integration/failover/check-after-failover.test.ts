@@ -200,6 +200,34 @@ test('without a history, it stops until an operator confirms this server, or acc
   await site.delivers(1, 2, 3, 4);
 });
 
+test('a table cannot vouch for logical messages, after a failover or a gap', async () => {
+  await using site = await Site.with(SERIAL);
+  await site.release();
+  site.options = { ...site.options, messages: { prefix: 'shop' } };
+  const warned = async (): Promise<string | undefined> =>
+    (await site.doctor()).find(({ check }) => check === 'pipeline-failover-check')?.result;
+  await site.promote();
+  await site.sql(row(2));
+  await site.start();
+  await site.failure('PIPELINE_LOG_DOUBT');
+  expect([site.ids, await warned()]).toEqual([[1], 'warn']);
+  await using operator = site.define();
+  expect((await operator.verify({ accept: true })).accepted).toHaveLength(1);
+  await site.start();
+  await site.delivers(1, 2);
+
+  await site.release();
+  await site.sql(
+    "select pg_drop_replication_slot('$name')",
+    `select pg_logical_emit_message(true, 'shop', '{"id":9,"key":"a"}')`,
+    row(3),
+  );
+  await site.start();
+  expect((await site.failure('PG_SLOT_MISSING')).message).toContain('logical messages');
+  await operator.repair({ review: () => undefined });
+  expect(await operator.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'unrecorded' }] });
+});
+
 test('a rewrite that cannot be checked is settled by the table, and an acceptance covers no later one', async () => {
   // The check takes two slots, and a comparison one.
   await using site = await Site.with(SERIAL, { max_replication_slots: '2' });

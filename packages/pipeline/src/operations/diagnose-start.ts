@@ -23,6 +23,7 @@ import {
 } from '@strandline/delivery';
 import {
   checkFirstStart,
+  isComparable,
   isNew,
   listsOf,
   LogDoubts,
@@ -124,12 +125,11 @@ async function withDoubts(
 }
 
 async function diagnoseFailover(config: PipelineConfig): Promise<readonly Finding[]> {
-  if (listsOf(config) !== undefined || config.deadLetters === undefined || !databaseOf(config.source))
-    return [];
+  if (isComparable(config) || config.deadLetters === undefined || !databaseOf(config.source)) return [];
   const doubts = new LogDoubts(config);
   doubts.note(NO_COMPARISON);
   const checks = (await doubts.load()).map((doubt) => ({
-    /** Appears if the pipeline has no outbox table or no history, and nobody has accepted that a failover is not checked. */
+    /** Appears if the pipeline reads logical messages or has no history, and nobody has accepted that a failover is not checked. */
     check: 'pipeline-failover-check',
     why: 'After a failover, the pipeline stops unless the new server guarantees that its log continues.',
     judge: () => warn(doubt.problem, doubts.errorOf(doubt)),

@@ -2,6 +2,7 @@ import { databaseOf, type LogDoubt, type LogReaderRequest } from '@strandline/co
 import { loadProgress, type PipelineConfig } from '@strandline/delivery';
 import {
   DoubtError,
+  isComparable,
   listsOf,
   NO_COMPARISON,
   OnGap,
@@ -29,7 +30,7 @@ export async function findStartDoubts(
     if (error instanceof DoubtError) doubts.note(error.doubt);
   };
   await new OnGap(config, signal, log).checkIfNew().catch(noteStop);
-  if (listsOf(config) === undefined && config.source.recovery !== undefined) doubts.note(NO_COMPARISON);
+  if (!isComparable(config) && config.source.recovery !== undefined) doubts.note(NO_COMPARISON);
   if (databaseOf(config.source) === undefined) return;
   const look = async (): Promise<void> => {
     const { offset } = await loadProgress(config);

@@ -1,4 +1,5 @@
 import {
+  databaseOf,
   advise,
   compareIdentities,
   isReusableId,
@@ -330,6 +331,7 @@ export class Comparison {
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId()),
+      hasMessages: hasGap && databaseOf(context.config.source)?.settings().hasMessages === true,
       changed,
       hasGoneBack: isUnusable && log.offset.behind === 'SQL store',
       savedFrom: isUnusable ? otherAddress(context.config, log.offset.saved) : null,

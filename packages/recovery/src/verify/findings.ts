@@ -31,6 +31,8 @@ export interface Findings {
   readonly abandonsStart: boolean;
   /** There is a gap, and the table has rows that no repair can find. */
   readonly hasRowsWithoutId: boolean;
+  /** There is a gap, and the source reads logical messages too. */
+  readonly hasMessages: boolean;
   /** The id of a missing row that may be older than delivered events of its key. */
   readonly late: string | null;
   /** The id of a missing row that may be newer than events of its key that wait in the log. */
@@ -82,6 +84,7 @@ export function gapDoubts({
   looksEmptied,
   isRetyped,
   hasRowsWithoutId,
+  hasMessages,
 }: Findings): readonly Doubt[] {
   const doubts: Doubt[] = [];
   const deletes = check !== null && (check.counts.deleted > 0 || check.mayHaveAgedOut);
@@ -101,6 +104,12 @@ export function gapDoubts({
       code: 'unrecorded',
       problem:
         'Part of the log was never read, and its rows cannot be told from those that are older than the history.',
+    });
+  }
+  if (hasMessages) {
+    doubts.push({
+      code: 'unrecorded',
+      problem: 'Part of the log was never read. Any logical messages in it are lost, and cannot be listed.',
     });
   }
   if (hasRowsWithoutId) {

@@ -1,5 +1,6 @@
 import {
   advise,
+  databaseOf,
   asSentence,
   givingUp,
   identityKey,
@@ -45,11 +46,21 @@ import { chooseGapRemedy } from './gap-remedy.js';
 /** The most consecutive attempts to repair a gap that changes during each attempt. */
 const ATTEMPTS = 3;
 
-/** The doubt of a pipeline whose source has no outbox table, or whose store keeps no history. */
+/** Whether a comparison with the outbox table can show that a log has all events. */
+export function isComparable(config: PipelineConfig): boolean {
+  return listsOf(config) !== undefined && databaseOf(config.source)?.settings().hasMessages !== true;
+}
+
+/** The doubt of a pipeline that is not comparable. */
 export const NO_COMPARISON: LogDoubt = {
   name: 'no comparison',
-  problem: "Without an outbox table and a history, a new server's log cannot be checked for omitted events.",
+  problem:
+    "Without a history and an outbox row for every event, a new server's log cannot be checked for omitted events.",
   remedy: '',
+};
+const UNCOMPARED_SERVER: LogDoubt = {
+  ...NO_COMPARISON,
+  problem: `The server has changed. ${NO_COMPARISON.problem}`,
 };
 
 class NoGap extends Error {
@@ -101,6 +112,7 @@ export class OnGap {
     const subject = await this.#subjectOf(progress);
     if (listsOf(this.#config) === undefined) await new LogDoubts(this.#config).refuse(uncompared(progress));
     else {
+      if (!isComparable(this.#config)) await new LogDoubts(this.#config).refuse(UNCOMPARED_SERVER);
       const refutation = await this.#withContext((context) =>
         withRepairLock(context, () => refuteLog(context, 'start')),
       ).catch((cause: unknown) => this.#unlessAccepted(cause));
@@ -141,7 +153,9 @@ export class OnGap {
     // A reader wraps the error of a start in one for a replay, whose remedy would skip the gap.
     for (const gap of [cause.cause, cause])
       if (gap instanceof StrandlineError && (await this.#kindOf(gap as StrandlineError)) !== null) throw gap;
-    await new LogDoubts(this.#config).refuse(uncheckedServer(cause, await this.#server()));
+    const hasTable = databaseOf(this.#config.source)?.settings().tables.length !== 0;
+    const doubt = hasTable ? uncheckedServer(cause, await this.#server()) : UNCOMPARED_SERVER;
+    await new LogDoubts(this.#config).refuse(doubt);
     return null;
   }
 
@@ -371,8 +385,7 @@ function uncheckedServer(cause: StrandlineError, server: string): LogDoubt {
 /** A user's own store may be unable to keep an acceptance. */
 function uncompared({ offset }: SavedProgress): LogDoubt {
   return {
-    ...NO_COMPARISON,
-    problem: `The server has changed. ${NO_COMPARISON.problem}`,
+    ...UNCOMPARED_SERVER,
     remedy: givingUp(
       advise`To continue on this server only, run ${strandline('offsets', 'set', offset?.watermark ?? 'now')}.`,
       'any events that its log omits',

@@ -24,6 +24,7 @@ const NOTHING: Findings = {
   isRetyped: false,
   abandonsStart: false,
   hasRowsWithoutId: false,
+  hasMessages: false,
   late: null,
   early: null,
   changed: 0,

@@ -65,6 +65,8 @@ export interface SourceSettings {
   /** The names and patterns of `outbox` and `outboxes`, in that order. */
   readonly tables: readonly string[];
   readonly hasSeveral: boolean;
+  /** It reads logical messages. They have no rows, so no comparison with a table shows a lost one. */
+  readonly hasMessages?: boolean;
   /** On MySQL and MariaDB, the outbox if it lies in another database than the URL's. */
   readonly foreignTable?: string | undefined;
   /** The mapped columns, beginning with the first table's id. */
