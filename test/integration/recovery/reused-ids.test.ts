@@ -198,6 +198,27 @@ describe.each(databaseKinds)('on %s', (kind) => {
     expect(shop.keys).toEqual([]);
   });
 
+  test('equal rows that were delivered under new keys leave no doubt after a gap', async () => {
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    const first = await shop.start();
+    await shop.insert(1);
+    await shop.untilCalls(1);
+    const delivered = Date.now();
+    await waitUntil('a new second has begun', () => Date.now() > delivered + 1_000);
+    await stage.sql('truncate table outbox');
+    await shop.insert(1);
+    await stopsAt(first, 1);
+    await stage.define().verify({ acceptReused: 'new' });
+    const second = await shop.start();
+    await shop.untilCalls(2);
+    await second.stop();
+    await shop.insert(2);
+    await stage.define().offset.set('now');
+    const { doubts, missing } = await stage.define().verify();
+    expect([missing, doubts.filter(({ code }) => code === 'reused-ids')]).toEqual([1, []]);
+  });
+
   test('ids that commit out of order, also across a restart, are no reuse', async () => {
     await using shop = await Shop.create(kind);
     const first = await shop.start();

@@ -102,7 +102,7 @@ export class RowCheck {
   /**
    * The id of a row that counts as delivered, and may be a new one. If ids have started over, a new row can equal its record, or
    * have one that lacks a part of its fingerprint. So all rows are in doubt if one has changed, or if none is certainly the same.
-   * So is one that fits a record from before a reuse at which the pipeline has stopped.
+   * So is one that fits only a record from before a reuse at which the pipeline has stopped.
    */
   get unsure(): string | null {
     return this.changed.size > 0 || this.counts.hasIdentical !== true
@@ -357,18 +357,24 @@ export class RowCheck {
   ): Promise<readonly Record[]> {
     const { history, pipeline } = this.#context;
     const others = new Map<Record, OutboxEvent>();
+    const outdated: OutboxEvent[] = [];
     for (const [index, record] of records.entries()) {
       const row = rows[index] ?? null;
       if (row === null) continue;
-      if (this.#isOutdated(record, row) && !differs(record, row, this.#changes))
-        this.counts.outdated ??= row.id;
+      if (this.#isOutdated(record, row) && !differs(record, row, this.#changes)) outdated.push(row);
       if (isIdentical(record, row)) this.#keep(row, true);
       else if (differs(record, row, this.#changes)) others.set(record, row);
       else this.#keep(row, false);
     }
-    const ids = [...others.keys()].map(({ id }) => id);
+    const ids = [...others.keys(), ...outdated].map(({ id }) => id);
     const accepted = ids.length === 0 ? undefined : await history.accepted(pipeline, ids);
     const known = ids.length === 0 ? undefined : await history.lookUp(pipeline, ids, { entries: true });
+    for (const row of outdated) {
+      const ofId = known?.get(row.id);
+      const isCurrent = (one: RememberedId): boolean =>
+        !this.#isOutdated(one, row) && !differs(one, row, this.#changes);
+      if (ofId === undefined || !recordsOfId(row.id, ofId).some(isCurrent)) this.counts.outdated ??= row.id;
+    }
     for (const [record, row] of others) {
       const fits = (one: RememberedId): boolean =>
         !differs(asAccepted(one, row, accepted), row, this.#changes);
