@@ -139,7 +139,7 @@ export async function openHistory(
   const continues = found !== undefined || wasRecorded;
   if (isCommitted && !continues) owned.ids.noteUnrecorded();
   if (!isUnbroken || !isChecked(found)) await atBreak?.(owned, notes);
-  owned.ids.open();
+  owned.ids.noteChecked();
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);
   const writer =

@@ -8,8 +8,8 @@ import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
 /** The field of a span's identity with the highest id of each table. It is thus saved with the entries, and costs no statement. */
 const HIGHEST_FIELD = 'highestRecorded';
 const pairs = z.array(z.tuple([z.string(), z.string()]));
-/** `isComplete`: a table that is not listed has had no event. */
-const HIGHEST = orNull(json(z.object({ isComplete: z.boolean(), tables: pairs })));
+/** `isComplete`: a table that is not listed has had no event. `isChecked`: see `noteChecked`. */
+const HIGHEST = orNull(json(z.object({ isComplete: z.boolean(), isChecked: z.boolean(), tables: pairs })));
 const MAX_TABLES = 200;
 /** The most runs of one table that a session keeps, and that are stored of its expired ids. */
 const MAX_RUNS = 20_000;
@@ -43,12 +43,10 @@ export class SeenIds {
   readonly #saved = new Map<string, IntegerId>();
   /** Every event was recorded, by a release that keeps the highest and the expired ids. */
   #isComplete: boolean;
-  /** The spans that 0.7.0 has written last get no highest ids before `open`. Until then they show that nothing was checked. */
-  readonly #unchecked: Set<number>;
+  #isChecked = false;
 
   /** @param identity the source's. Its `highestIds` are all that a release up to 0.7.0 has saved. */
   constructor(spans: readonly HistorySpan[], identity: SourceIdentity) {
-    this.#unchecked = new Set(spans.filter((span) => !isChecked(span)).map(({ id }) => id));
     const own = spans.map((span) => HIGHEST.decode(span.identity[HIGHEST_FIELD] ?? ''));
     this.#isComplete = own.every((one) => one?.isComplete === true);
     const ofSource = [identity, ...spans.map((span) => span.identity)].flatMap(
@@ -69,9 +67,9 @@ export class SeenIds {
     this.#isComplete = false;
   }
 
-  /** The dead letters have been checked. */
-  open(): void {
-    this.#unchecked.clear();
+  /** The ids of the dead letters are covered. A repair writes spans without that, and leaves it to the next session. */
+  noteChecked(): void {
+    this.#isChecked = true;
   }
 
   /** Infinity if it is unknown. */
@@ -115,13 +113,16 @@ export class SeenIds {
 
   /** The span with the highest ids, of this session's tables first. */
   savedIn(span: HistorySpan): HistorySpan {
-    if (this.#unchecked.has(span.id)) return span;
     const all = [...new Set([...this.#tables.keys(), ...this.#saved.keys()])].flatMap((table) => {
       const id = this.#tables.get(table)?.highest ?? this.#saved.get(table);
       return id === Infinity || id === -Infinity ? [] : [[table, String(id)] as const];
     });
     const isComplete = this.isComplete && all.length <= MAX_TABLES;
-    const field = HIGHEST.encode({ isComplete, tables: all.slice(0, MAX_TABLES) });
+    const field = HIGHEST.encode({
+      isComplete,
+      isChecked: this.#isChecked,
+      tables: all.slice(0, MAX_TABLES),
+    });
     return { ...span, identity: { ...span.identity, [HIGHEST_FIELD]: field } };
   }
 
@@ -183,9 +184,9 @@ export class ExpiredIds {
   }
 }
 
-/** Whether the span's last owner has looked for reused ids, which 0.7.0 does not. */
+/** Whether the span's last writer had looked at the ids of the dead letters, which 0.7.0 does not. */
 export function isChecked({ identity }: HistorySpan): boolean {
-  return identity[HIGHEST_FIELD] !== undefined;
+  return HIGHEST.decode(identity[HIGHEST_FIELD] ?? '')?.isChecked === true;
 }
 
 /** The name of an integer id's table in `ExpiredIds`. */

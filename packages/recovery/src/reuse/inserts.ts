@@ -125,8 +125,8 @@ export function sameInsert(
   // A change of `outboxes` renumbers a transaction's rows. Only the number tells equal ones apart.
   const isTwin = wasRead && ofTransaction.every((one) => isAlike(one, event, rules));
   const same = alike.find((one) => {
-    // Nearly any row fits the record of an undeliverable one, so nearness alone proves too little there.
-    const isComparable = one.checksum !== UNDELIVERABLE_CHECKSUM || isUndeliverable(event);
+    // Nearly any row fits an undeliverable one, so nearness alone proves too little there.
+    const isComparable = (one.checksum === UNDELIVERABLE_CHECKSUM) === isUndeliverable(event);
     if (isFromTable(one)) return time <= timeOf(one) + (isComparable ? CLOCK_TOLERANCE : 0);
     if (ofTransaction.includes(one)) return !isTwin;
     // Another server may number a transaction differently, or log another time for it. On one server the time must fit too,

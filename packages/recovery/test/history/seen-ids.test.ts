@@ -54,6 +54,6 @@ test('the history of an earlier release has the highest ids of its source, or ev
   seen.bound('b', 8);
   expect(seen.add('b', 9)).toBe('new');
   expect(isChecked(seen.savedIn(SPAN))).toBe(false);
-  seen.open();
+  seen.noteChecked();
   expect(isChecked(seen.savedIn(SPAN))).toBe(true);
 });

@@ -108,7 +108,9 @@ export class Faults {
     const hasWholeRecord = world.oracle.owed.some(
       (row) => !isDamaged(row) && world.isInTable(row) && (world.isRecorded(row) || isRemembered(row)),
     );
-    this.mayStop ||= allowFor('noFingerprint', !hasWholeRecord);
+    // If they have, a row that equals its record may well be new.
+    this.mayStop ||=
+      world.rows.some((row) => world.hasOldId(row)) || allowFor('noFingerprint', !hasWholeRecord);
   }
 
   /** An operator has confirmed that a move of the offset may skip the rows that a new server's log omits. */

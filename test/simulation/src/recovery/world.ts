@@ -154,7 +154,8 @@ export class World implements Facts {
       this.faults.reported(code, error.message);
       this.faults.said(error.message);
       const asks =
-        this.hasUnaccepted && /The automatic repair was refused|differs from its record/.test(error.message);
+        this.hasUnaccepted &&
+        /The automatic repair was refused|differs from its record|cannot be told from/.test(error.message);
       const omitted = /it omits row (\S+)\./.exec(error.message)?.[1];
       const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
       if (

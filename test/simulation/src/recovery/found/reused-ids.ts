@@ -144,6 +144,14 @@ export const reusedIds: readonly Found[] = [
     name: "a repair's dead letter took the key of a later row with its id",
     scenario: recoveryScenarioOf(900400334),
   },
+  {
+    name: 'a failed repair hid the failover after which only a dead letter had an id',
+    scenario: recoveryScenarioOf(900501469),
+  },
+  {
+    name: 'a failover came while the log had rows that reuse ids',
+    scenario: recoveryScenarioOf(900503664),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
