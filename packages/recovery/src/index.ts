@@ -53,6 +53,7 @@ export { horizonOutlook, type HorizonOutlook } from './verify/horizon-outlook.js
 export { isComparable, NO_COMPARISON, OnGap } from './verify/on-gap.js';
 export { planEmptyRepair, planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
 export { answerReuses, openReuses } from './reuse/stops.js';
+export { findRefutedOrder } from './verify/refuted-order.js';
 export { acceptChanged } from './verify/changed-rows.js';
 export { acceptReformatted } from './verify/reformatted.js';
 export type {

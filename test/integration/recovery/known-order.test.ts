@@ -51,6 +51,22 @@ describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
     expect(app.handled()).toEqual(['b-z1', 'b-y2']);
   });
 
+  test('are accepted only once a stop has shown them, and later rows come from the log', async () => {
+    await using app = await project(kind, []);
+    const early = await app.command(`setup --accept-order --url ${app.adminUrl}`);
+    expect([early.code, early.stdout]).toEqual([0, expect.stringContaining('has accepted nothing')]);
+    await insert(app, 'a-z1', 'a-y2');
+    const shown = await app.command(`setup --url ${app.adminUrl}`);
+    expect([shown.code, await follow(app, shown.stdout, '--accept-order')]).toEqual([1, 0]);
+    await insert(app, 'b-z1', 'b-y2');
+    await acceptAtStop(app);
+    // The accepted order would reverse these.
+    await insert(app, 'c-z2', 'c-y1');
+    await app.start();
+    await app.untilHandled('a-y2', 'b-y2', 'c-y1', 'c-z2');
+    expect(['a', 'b', 'c'].flatMap((key) => app.handled(key)).join()).toBe('a-z1,a-y2,b-z1,b-y2,c-z2,c-y1');
+  });
+
   test('stop a snapshot, and its acceptance does not cover a repair', async () => {
     await using app = await project(kind, ['c-z0', 'a-z1', 'a-y2'], '--start', 'snapshot');
     await acceptAtStop(app);
@@ -101,6 +117,43 @@ describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
     await app.start();
     await app.untilHandled('d-y1');
     expect(app.handled('d')).toEqual(['d-z2', 'd-y1']);
+  });
+
+  test('fail setup and doctor if the history contradicts the counter', async () => {
+    const columns = 'id serial primary key, k varchar(20), payload text, n integer';
+    await using app = await VerifyProject.create(kind, servers, columns);
+    await app.init();
+    app.edit(HANDLE, `  onGap: 'repair',\n${HANDLE}`);
+    const setup = `setup --url ${app.adminUrl}`;
+    // Two instances of the application have each taken a block of ids.
+    const write = async (...ids: number[]): Promise<void> => {
+      for (const id of ids)
+        await app.sql(
+          `insert into outbox (id, k, n) values (${String(id)}, 'a', ${String(2 * (id % 50) + Number(id > 50))})`,
+        );
+    };
+    await app.start();
+    await write(1, 51);
+    await app.untilHandled(51);
+    await app.stop();
+    expect((await app.command(setup)).code).toBe(0);
+    await app.start();
+    await write(2);
+    await app.untilHandled(2);
+    await app.stop();
+
+    const found = { code: 1, stdout: expect.stringMatching(/Rows 51 and 2 [^]*snapshotOrder: \[/) as string };
+    expect(await app.command('doctor')).toMatchObject(found);
+    const refused = await app.command(setup);
+    expect(refused).toMatchObject(found);
+    if (app.isPostgres) await app.sql(/alter table.*;/.exec(refused.stdout)?.[0] ?? '');
+    app.edit("key: 'k',", `snapshotOrder: ['${app.isPostgres ? 'strandline_seq' : 'n'}'], $&`);
+    expect((await app.command(setup)).code).toBe(0);
+    await write(52, 3);
+    await app.loseLog();
+    await app.start();
+    await app.untilHandled(3, 52);
+    expect(app.handled()).toEqual(['1', '51', '2', '52', '3']);
   });
 
   test.each(['its primary key', 'its id'])('stay so when a counter becomes %s', async (what) => {

@@ -17,7 +17,7 @@ const SAVES_OFFSETS = /^(offsets|redis-(version|role|cluster|commands)|file-dire
 const DRY_START = /^(postgres|mysql)-offset$/;
 
 /** A set-up fails with this check, but the pipeline starts. It would stop only at a gap. */
-const KNOWN_ORDER = /^(postgres|mysql)-order$/;
+const KNOWN_ORDER = /^(postgres|mysql|pipeline)-order$/;
 
 const ASKS_FIRST = ['pipeline-environment', FIRST_START_CHECK];
 

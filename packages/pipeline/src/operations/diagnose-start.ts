@@ -34,6 +34,7 @@ import {
   RepairPlan,
   withSetupFirst,
 } from '@strandline/recovery';
+import { checkRecordedOrder } from './diagnose-order.js';
 import { checkRepairCost } from './diagnose-repair.js';
 import { explainRefusal } from './start-refusal.js';
 
@@ -153,6 +154,7 @@ export async function diagnoseStores(
   const origin = await verdictOf(checkOrigin(config, request));
   // The source's checks report why the table cannot be read.
   const cost = await checkRepairCost(config, request).catch(() => null);
+  const order = await checkRecordedOrder(config, request).catch(() => null);
   return findingsOf(
     [
       {
@@ -184,6 +186,12 @@ export async function diagnoseStores(
         check: 'pipeline-start-from',
         why: 'A new pipeline with startFrom needs the history of the other pipeline, and the same outbox mapping.',
         judge: () => origin,
+      },
+      {
+        /** Appears with `onGap: 'repair'` if the history contradicts the counter or `snapshotOrder`. */
+        check: 'pipeline-order',
+        why: 'A repair does not rely on a column that has disagreed with commit order. It stops at two rows of one key, and waits for an operator.',
+        judge: () => order,
       },
       {
         /** How long the comparison of the outbox takes that precedes an automatic repair, and on Postgres whether rows are checked beforehand. It warns above 10 seconds. */

@@ -51,6 +51,12 @@ interface Row {
   readonly key: string | null;
 }
 
+/** The history contradicts the first column of a table's order. */
+export interface Refutation extends Pick<TableOrder, 'table' | 'counter'> {
+  readonly column: string;
+  readonly problem: string;
+}
+
 interface PlacedRow {
   readonly id: string;
   readonly table: Table;
@@ -78,6 +84,10 @@ export class RowOrder {
   #hasPair = false;
   #ofPair: string | null = null;
   #ofAll: string | null = null;
+  /** The tables whose counter follows `snapshotOrder`, and breaks no ties because the history contradicts it. */
+  readonly #uncounted = new Set<string>();
+  /** After `learn`. */
+  refutation: Refutation | null = null;
 
   constructor(boundaries: Boundaries) {
     this.#boundaries = boundaries;
@@ -95,13 +105,31 @@ export class RowOrder {
 
   /** Takes the newest entries of the log, in commit order. */
   async learn(outbox: CompleteOutbox, entries: readonly HistoryEntry[]): Promise<void> {
-    for (const table of await outbox.orderValues(entries.map(({ id }) => id)))
-      for (const { id, key } of entries) {
-        const rank = this.#rankOf(table, id);
-        if (rank === undefined || key === UNKNOWN_KEY) continue;
-        this.#ofAll ??= this.#contradiction(table, { id, key });
-        this.#recorded.set(key, { id, table: table.table, rank });
+    const keyed = entries.filter(({ key }) => key !== UNKNOWN_KEY);
+    for (const found of await outbox.orderValues(keyed.map(({ id }) => id))) {
+      const { table, counter, rankedBy } = found;
+      for (const { id, key } of keyed) {
+        const rank = this.#rankOf(found, id);
+        if (rank === undefined) continue;
+        const problem = this.#contradiction(found, { id, key });
+        if (problem !== null) this.refutation ??= { table, counter, column: rankedBy ?? '', problem };
+        this.#recorded.set(key, { id, table, rank });
       }
+      if (this.#refutesTieBreaker(found, keyed)) this.#uncounted.add(table);
+    }
+    this.#ofAll ??= this.refutation?.problem ?? null;
+  }
+
+  #refutesTieBreaker(table: OrderedRows, entries: readonly HistoryEntry[]): boolean {
+    if (table.columns.length < 2 || table.columns.at(-1) !== table.counter) return false;
+    const highest = new Map<string, bigint>();
+    return entries.some(({ id, key }) => {
+      const value = BigInt(table.rows.get(id)?.at(-1) ?? 0);
+      if (value <= this.#upTo(table)) return false;
+      const isLower = value < (highest.get(key) ?? value);
+      highest.set(key, value);
+      return isLower;
+    });
   }
 
   /**
@@ -178,7 +206,8 @@ export class RowOrder {
   }
 
   #tableOf(found: OrderedRows): Table {
-    const { table, columns, counter, isOneOfSeveral = false } = found;
+    const { table, counter, isOneOfSeveral = false } = found;
+    const columns = this.#uncounted.has(table) ? found.columns.slice(0, -1) : found.columns;
     return { table, columns, counter, isOneOfSeveral, upTo: this.#upTo(found) };
   }
 

@@ -204,6 +204,13 @@ export class Timeline {
     return found;
   }
 
+  /** The position before that many of the last segments of a step of the log, or else the step's start. */
+  async beforeLastSegments({ span, start, end }: Step, count: number): Promise<Position> {
+    const { skipped: newest } = await this.#seek(span, ({ last }) => this.compare(last, end) <= 0);
+    const { skipped } = await this.#seek(span, ({ id }) => id <= (newest?.id ?? 0) - count);
+    return skipped !== undefined && this.compare(skipped.last, start) > 0 ? skipped.last : start;
+  }
+
   /** The commit time of a recorded event at this position or shortly before it, in Unix milliseconds; 0 if there is none. */
   async timeAt(position: Position): Promise<number> {
     let time = 0;
