@@ -137,6 +137,21 @@ describe.each(['postgres', 'mysql'] as const)("on %s, after the payload's type h
     expect(await shop.rebuild('unusual')).toMatchObject({ code: 0, ids: '0,4,5,6' });
   });
 
+  test('the rows from before a repaired gap are accepted too', async () => {
+    await using shop = await Shop.create(kind);
+    await shop.app.start();
+    await shop.insert('a', [1, 2, 3], UNUSUAL);
+    await shop.forgetLog(4);
+    expect(await shop.repairAfterLostLog(5)).toEqual(['5']);
+    await shop.app.start();
+    await shop.retype();
+    await shop.forgetLog(6);
+
+    expect(await shop.rebuild('a')).toMatchObject({ code: 5, ids: '', text: having(ACCEPT) });
+    expect(await shop.run(ACCEPT)).toMatchObject({ code: 0 });
+    expect(await shop.rebuild('a')).toMatchObject({ code: 0, ids: '0,1,2,3' });
+  });
+
   test('no row is accepted that has taken an id, or has lost its payload', async () => {
     await using shop = await Shop.create(kind, 'text');
     const { app } = shop;

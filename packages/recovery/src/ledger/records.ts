@@ -82,6 +82,8 @@ const gap = z.object({
   reaches: text.optional(),
   /** No row of the plan has reused a recorded id, so one that differs at delivery was updated. Since 0.8.0. */
   hasNoReuse: z.literal(true).optional(),
+  /** The rows were compared with their records after the gap, so none has taken a recorded id in it unnoticed. Since 0.8.0. */
+  hasCheckedRows: z.boolean().optional(),
   /** The plan has rows that differ from all records of their ids. Since 0.8.0. */
   hasChanged: z.literal(true).optional(),
   /** The plan may have rows that are older than recorded events of their keys. Since 0.8.0. */

@@ -68,6 +68,8 @@ export interface Compared {
   readonly isLate: boolean;
   /** Whether the log has no gap, and an unsettled event in it is known to be older than a missing row of its key. */
   readonly hasOlderInLog: boolean;
+  /** Whether the rows were compared with their records, and not only by their ids. */
+  readonly hasCheckedRows: boolean;
   /** Why the missing rows of a key may be delivered out of order; null if their order is known. */
   readonly orderProblem: string | null;
 }
@@ -124,7 +126,7 @@ export class Comparison {
     const { report, ...judged } = await this.#judge(read, onMissing);
     const risk = `${orderProblem ?? ''} ${NAME_THE_ORDER} Otherwise a repair delivers them in the order of ${report.order}.`;
     const risks = orderProblem === null ? report.risks : [...report.risks, risk];
-    return { ...judged, report: { ...report, risks }, orderProblem };
+    return { ...judged, report: { ...report, risks }, orderProblem, hasCheckedRows: this.#check !== null };
   }
 
   /** Whether delivery is waiting for this comparison. Only then may it use the horizon. */
@@ -298,7 +300,7 @@ export class Comparison {
   async #judge(
     { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, isRetyped, late, boundaries, counts }: Read,
     onMissing: VerifyOptions['onMissing'],
-  ): Promise<Omit<Compared, 'orderProblem'>> {
+  ): Promise<Omit<Compared, 'orderProblem' | 'hasCheckedRows'>> {
     const context = this.#context;
     const { outbox, lists, pipeline } = context;
     const { gap } = log;

@@ -284,7 +284,7 @@ function idsReused(): Error {
  */
 async function noteGaps(
   { lists, pipeline }: VerifyContext,
-  { log, gaps, gapDoubts: doubts, isLate: hasLateRows }: Compared,
+  { log, gaps, gapDoubts: doubts, isLate: hasLateRows, hasCheckedRows }: Compared,
   plan: string | null,
   ofPlan: Pick<GapNote, 'reaches' | 'hasNoReuse' | 'hasChanged'> = {},
 ): Promise<void> {
@@ -292,7 +292,13 @@ async function noteGaps(
   // A repair that replaces an unfinished one has the rest of its rows.
   const isLate = hasLateRows || notes.gaps.get(repairOf(log.offset.watermark)?.plan ?? '')?.isLate === true;
   for (const { name, endsAt } of gaps)
-    await notes.setGap(name, { state: 'compared', plan, doubts, ...(endsAt !== undefined && { endsAt }) });
+    await notes.setGap(name, {
+      state: 'compared',
+      plan,
+      doubts,
+      hasCheckedRows,
+      ...(endsAt !== undefined && { endsAt }),
+    });
   const followsGap = log.gap !== null || gaps.some(({ endsAt }) => endsAt !== undefined);
   if (plan !== null)
     await notes.setGap(plan, {
@@ -300,6 +306,7 @@ async function noteGaps(
       plan,
       doubts: followsGap ? doubts : [],
       isLate,
+      hasCheckedRows,
       ...ofPlan,
     });
 }

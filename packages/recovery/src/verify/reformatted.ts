@@ -2,6 +2,7 @@ import { isUndeliverable, type IdChecksum, type OutboxEvent } from '@strandline/
 import { differs, inLog, loadProgress, rowPages, ROWS_PER_QUERY } from '@strandline/delivery';
 import { recordedRows } from '../history/recorded-rows.js';
 import { changedChecksumOf, entryOf, pairOf } from '../history/entries.js';
+import { gapName, type GapNote } from '../history/notes.js';
 import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -17,8 +18,9 @@ import { unfinishedRepair } from './unfinished-repair.js';
  *
  * Such a row was either reformatted, or updated, or is a new row with the same id. By accepting reformatted rows, the
  * operator rules out an update. Only the log can rule out a new row, because it has every insert. So a row is accepted
- * if the log since its event was read without a gap, and has no other insert of its id. After a gap, the operator
- * must have ruled out a new row too, with `--accept-changed`.
+ * if the log since its event was read without a gap, and has no other insert of its id. A gap does not count if
+ * its repair has compared the row with its record. After any other, the operator must have ruled out a new row too, with
+ * `--accept-changed`.
  */
 
 /** The rows that wait in memory for one reading of the log. */
@@ -132,16 +134,18 @@ async function countChangedInLog(context: VerifyContext): Promise<number> {
 }
 
 /**
- * Yields all recorded checksums in pages. With each page comes whether the log has been read without a gap since its
- * events. A repaired gap still counts as a gap.
+ * Yields all recorded checksums in pages. With each page comes whether no id can have been reused unnoticed since its
+ * events.
  */
 async function* recordsOf(
   context: VerifyContext,
   timeline: Timeline,
 ): AsyncGenerator<readonly [readonly Recorded[], boolean]> {
   const { steps, notes } = timeline;
+  const isChecked = (note?: GapNote): boolean => note?.hasCheckedRows === true && note.doubts.length === 0;
   const lastBreak = steps.findLastIndex(
-    ({ followsGap, isTable }, index) => followsGap || (isTable && index > 0),
+    ({ span, followsGap, isTable }, index) =>
+      (followsGap || (isTable && index > 0)) && !isChecked(notes.gaps.get(gapName(span))),
   );
   for (const [index, step] of steps.entries()) {
     const stretch = { step, after: step.isTable ? step.span.after : step.start, through: step.end };
@@ -149,7 +153,8 @@ async function* recordsOf(
       yield [page, index >= lastBreak];
   }
   // Expired ids and the baseline's samples have no position, so they may precede any gap that there has been.
-  const isWhole = lastBreak < 0 && notes.gaps.size === 0 && !notes.hasDoubts && !notes.hasMoved;
+  const isWhole =
+    lastBreak < 0 && notes.gaps.values().every(isChecked) && !notes.hasDoubts && !notes.hasMoved;
   for await (const page of context.history.rememberedChecksums(context.pipeline)) yield [page, isWhole];
   for (const { sample = {} } of await loadBaseline(context)) {
     const known = await context.history.lookUp(context.pipeline, Object.keys(sample));
