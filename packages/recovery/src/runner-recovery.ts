@@ -32,7 +32,7 @@ import { Erasures } from './history/erasures.js';
 import { Expiry } from './history/expiry.js';
 import { HistoryNotes, listsOf } from './history/notes.js';
 import { Ledger } from './ledger/ledger.js';
-import { LAST_REPAIR, ORDER_ACCEPTED, type RepairRecord } from './ledger/records.js';
+import { LAST_REPAIR, UNKNOWN_ORDER, type RepairRecord } from './ledger/records.js';
 import { historyMarker, openHistory, type OpenedHistory } from './history/open-history.js';
 import type { OwnedHistory } from './history/owned-history.js';
 import { release } from './replay/reading/unfinished.js';
@@ -120,7 +120,7 @@ export class OwnerRecovery implements RunnerRecovery {
     return openStream(this.#runner.config, {
       ...request,
       repairOnly: this.#repairOnly,
-      checkOrder: (tables) => checkSnapshotOrder(tables, this.#lists, request.pipeline),
+      checkOrder: (tables) => checkSnapshotOrder(tables, this.#runner.config, request),
       // The command that delivers a repair reads no log, and reports the doubts itself.
       onDoubt: this.#repairOnly ? undefined : this.#doubts.stop,
       load: async () => {
@@ -213,8 +213,8 @@ export class OwnerRecovery implements RunnerRecovery {
       this.#lastRepair = ledger.get(LAST_REPAIR);
       // The pipeline has a checkpoint now, so the starting line is no longer needed.
       await removeSetup(lists, ledger, config.name);
-      if (ledger.has(ORDER_ACCEPTED) && decodeProgress(offset).at.kind !== 'snapshot')
-        await ledger.list(ORDER_ACCEPTED).remove();
+      if (ledger.has(UNKNOWN_ORDER) && decodeProgress(offset).at.kind !== 'snapshot')
+        await ledger.list(UNKNOWN_ORDER).remove();
     }
     await this.#start?.load();
     await warnOfSecondBuild(config, offset, log);

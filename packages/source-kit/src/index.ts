@@ -97,6 +97,7 @@ export {
 } from './table/known-order.js';
 export {
   boundaryOf,
+  FIRST_INSERT,
   orderedRows,
   rowDates,
   sortTerm,

@@ -156,6 +156,25 @@ describe.each(sourceKinds)('rows without a known order on %s', (kind) => {
     expect(app.handled()).toEqual(['1', '51', '2', '52', '3']);
   });
 
+  test('stop a snapshot after a reset if the history contradicts the counter', async () => {
+    const columns = 'id serial primary key, k varchar(20), payload text';
+    await using app = await VerifyProject.create(kind, servers, columns);
+    await app.init();
+    await app.start();
+    for (const id of [1, 51, 2]) await app.insert([id], 'a');
+    await app.untilHandled(2);
+    await app.stop();
+    await app.loseLog();
+    expect((await app.command('offsets reset --yes')).code).toBe(0);
+    app.edit(/(postgres|mysql)\(\{/, "$& start: 'snapshot',");
+    expect((await app.command(`setup --url ${app.adminUrl}`)).code).toBe(0);
+
+    const run = app.folder.start(['run']);
+    await waitUntil('it ends or delivers', () => run.child.exitCode !== null || app.handled().length > 3);
+    expect(app.handled()).toEqual(['1', '51', '2']);
+    expect([await run.exitCode(), run.stderr]).toEqual([1, expect.stringContaining('Rows 51 and 2 ')]);
+  });
+
   test.each(['its primary key', 'its id'])('stay so when a counter becomes %s', async (what) => {
     const isId = what === 'its id';
     const id = isId ? 'id integer primary key' : 'id varchar(9) not null unique';

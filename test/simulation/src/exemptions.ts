@@ -313,14 +313,6 @@ export const EXEMPTIONS = {
       'If a handler call goes on for five more seconds, or the owner does not reply, the action still takes place.',
     neededBy: ['projections', 'a key is discarded while its dead letters run, and then rebuilt'],
   },
-
-  // Environments
-  earlyGap: {
-    page: 'docs/guides/verify.md',
-    sentence:
-      'A pipeline that loses its log before it has delivered an event can stop too, because it has no history to compare yet.',
-    neededBy: ['environments', 180],
-  },
 } as const;
 
 export type Exemption = keyof typeof EXEMPTIONS;

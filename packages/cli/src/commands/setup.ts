@@ -58,7 +58,8 @@ table. It discards nothing, and moves no line. Do not use it if production has m
 if that pipeline was renamed.
 
 --accept-order answers a first start or a start snapshot that has found two rows of one key without a known order. They are
-then delivered in the order that it has named. It moves no line, and does not apply to later repairs or rebuilds.
+then delivered in the order that it has named. It accepts nothing in advance, moves no line, and does not apply to
+later repairs or rebuilds.
 
 --start snapshot makes the first start deliver the existing rows too, such as seed events. A pipeline that has run ignores it.
 

@@ -11,7 +11,6 @@ export interface SetupRequest {
   readonly wasReset: boolean;
   readonly isNew: boolean;
   readonly isConsumer: boolean;
-  readonly acceptsOrder: boolean;
   readonly isSnapshot: boolean;
   /** Whether an outbox that has rows gets a starting line. Under `init` it never does. */
   readonly mayDraw: (() => Promise<boolean>) | undefined;
@@ -32,7 +31,7 @@ export async function noteFirstStart(
   configured: Configured,
   choice: Choice,
   { admin, knowsLogin }: { readonly admin: ConnectionTarget; readonly knowsLogin: boolean },
-  { wasReset, isNew, isConsumer, isSnapshot, acceptsOrder, mayDraw }: SetupRequest,
+  { wasReset, isNew, isConsumer, isSnapshot, mayDraw }: SetupRequest,
 ): Promise<NotedStart> {
   const { options, database, settings } = configured;
   const nothing = { notes: [], record: null };
@@ -50,7 +49,6 @@ export async function noteFirstStart(
       wasReset: wasReset || isNew,
       isNew,
       isConsumer,
-      acceptsOrder,
       isSnapshot: isSnapshot && isOpen,
     };
     const record = await recordSetup(options.deadLetters ?? own, name, database, found, {

@@ -73,10 +73,13 @@ export class Beginning {
           wasReset: wasReset.has(one),
           isNew: answers.newEnvironment === true,
           isConsumer,
-          acceptsOrder: answers.acceptOrder === true,
           isSnapshot,
         };
         await this.#drawLine(one, choice, request);
+        if (answers.acceptOrder === true && !(knowsLogin && (await one.acceptShownOrder?.())))
+          notes.push(
+            `--accept-order has accepted nothing for ${one.name}. It needs a stop that has shown the rows, and the role's password.`,
+          );
         if (mayAsk && isApplied) await unlessUnreachable(async () => one.confirmSetup?.());
       }
     }

@@ -31,6 +31,7 @@ const SOURCE = { needsFinalRelease: no, diagnose: empty };
 const OUTBOX = {
   remap: empty,
   hasRowsWithoutId: no,
+  hasFirstRow: no,
   orderValues: empty,
   hiddenTables: none,
 };

@@ -229,7 +229,7 @@ async function claimLog(
 
 async function firstSnapshot(
   live: LogOptions,
-  identity: MysqlIdentity,
+  identity: SourceIdentity,
   open: StartRequest,
 ): Promise<StartingPoint> {
   return withSnapshot(live, open, async (sessions, tables) => {
@@ -278,6 +278,8 @@ async function resumeSnapshot(
   open: StartRequest,
 ): Promise<StartingPoint> {
   const from = snapshotOrigin(saved.identity);
+  // Recovery has asked for a new snapshot.
+  if (from === null && saved.watermark === SNAPSHOT_START) return firstSnapshot(live, identity, open);
   if (from === null) throw originMissing(saved.watermark);
   const { facts, start } = await withSession(live.connector, (sql) => checkBeforeDump(live, sql, from));
   return withSnapshot(live, open, async (sessions, tables) => {

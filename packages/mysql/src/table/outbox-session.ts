@@ -13,6 +13,7 @@ import {
 } from '@strandline/core';
 import {
   filteredOut,
+  FIRST_INSERT,
   hasIdPath,
   leaseRenewal,
   orderedRows,
@@ -35,7 +36,7 @@ import {
   quoteTable,
   type MysqlClient,
 } from '@strandline/sql';
-import { readEntries, readEntry } from '../catalog/definitions.js';
+import { readAutoIncrement, readEntries, readEntry } from '../catalog/definitions.js';
 import { candidatesOf, orderOf, readBoundary } from '../catalog/row-order.js';
 import type { ServerFacts } from '../catalog/server.js';
 import { checkUnchanged, type MappedTable } from '../catalog/table.js';
@@ -122,6 +123,15 @@ export class MysqlOutboxSession implements OutboxSession {
     for await (const page of this.#connected.queries.pages(this.#select([this.#id]) + narrowed))
       found ||= page.some((cells) => this.#idOf(cells) === null);
     return found;
+  }
+
+  /** Only the standard outbox tells, because a `TRUNCATE` does not bring its counter back to the first value. */
+  async hasFirstRow(): Promise<boolean> {
+    const { sql, table } = this.#connected;
+    if (table.counter === undefined) return false;
+    if ((await readAutoIncrement(sql, table)) === FIRST_INSERT) return true;
+    const first = `select 1 from ${quoteTable(table)} where ${quoteName(table.counter)} = ${String(FIRST_INSERT)}`;
+    return (await queryRows(sql, first)).length > 0;
   }
 
   async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {

@@ -19,6 +19,7 @@ import {
   SILENT_LOG,
 } from '@strandline/delivery';
 import {
+  acceptShownOrder,
   checkFirstStart,
   confirmSetup,
   countUnread,
@@ -242,6 +243,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
         checkFirstStart: (signal) =>
           checkFirstStart(config, { pipeline: config.name, signal, log: SILENT_LOG }),
         confirmSetup: () => confirmSetup(config),
+        acceptShownOrder: () => acceptShownOrder(config),
         rehearseStart: (signal) => rehearseStart(config, { signal, log: SILENT_LOG }),
         unreadEvents: (signal) => countUnread(config, { pipeline: config.name, signal, log: context.log }),
       }

@@ -34,6 +34,8 @@ export interface PipelineInternals {
   checkFirstStart(signal: AbortSignal): Promise<boolean>;
   /** For `setup`: stores that `standing` has no question. A config that imports 0.7.0 has neither method. */
   confirmSetup?(): Promise<void>;
+  /** `setup --accept-order`. False if no stop has shown any rows. */
+  acceptShownOrder?(): Promise<boolean>;
   /** Throws what a start would throw after it has read the whole outbox, for which `doctor` has no time. */
   rehearseStart(signal: AbortSignal): Promise<void>;
   /** The offsets of every environment in the pipeline's store. */

@@ -67,7 +67,7 @@ export async function startingPoint(
   checkOwner(saved, session.identity, slot !== null);
   await refuseOtherPipeline(session.sql, saved, session.identity);
   const snapshot = snapshotIdentityOf(saved);
-  // The first start ended before it took the snapshot, so nothing was delivered.
+  // The first start ended before it took the snapshot, or recovery has asked for a new one.
   if (saved.watermark === SNAPSHOT_START && snapshot === null) return firstRun(session, request, open, saved);
   if (slot === null)
     throw slotMissing(request.slot, `, although the pipeline has an offset (${saved.watermark})`);
@@ -118,7 +118,8 @@ async function firstRun(
     );
   }
   const withSnapshot =
-    request.config.start === 'snapshot' && (session.table !== null || session.outboxes !== null);
+    (saved !== null || request.config.start === 'snapshot') &&
+    (session.table !== null || session.outboxes !== null);
   // The tables must be readable and have a snapshot order. That is checked before a slot starts to retain WAL.
   for (const { table, outbox } of withSnapshot ? tablesOf(session, request.config) : []) {
     snapshotSort(table, outbox);

@@ -19,6 +19,7 @@ import {
 import { readAhead } from '@strandline/core/timing';
 import {
   filteredOut,
+  FIRST_INSERT,
   hasIdPath,
   orderedRows,
   rowDates,
@@ -157,6 +158,18 @@ export class PostgresOutboxSession implements OutboxSession {
     for await (const page of this.#pages(select, ([cell]) => this.#idOf(cell) === null))
       found ||= page.includes(true);
     return found;
+  }
+
+  /**
+   * Reading the sequence needs a privilege. But an index has only its first page until a row is inserted, and never shrinks in the same
+   * file. A `TRUNCATE`, which can restart the counter, gives it another file.
+   */
+  async hasFirstRow(): Promise<boolean> {
+    const [{ oid, sqlName }, { counter }] = [this.#facts, this.#known];
+    if (counter === null) return false;
+    const text = `select from pg_index join pg_class on oid = indexrelid where indrelid = $1::oid and indisprimary and relfilenode = oid
+      and (pg_relation_size(oid) = current_setting('block_size')::int or exists (select from ${sqlName} where ${quoteName(counter)} in (1, ${String(FIRST_INSERT)})))`;
+    return (await textRows(this.#sql, { text, values: [oid] })).length > 0;
   }
 
   async orderValues(ids: readonly string[]): Promise<OrderedRows[]> {

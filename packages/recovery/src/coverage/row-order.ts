@@ -86,10 +86,14 @@ export class RowOrder {
   #ofAll: string | null = null;
   /** The tables whose counter follows `snapshotOrder`, and breaks no ties because the history contradicts it. */
   readonly #uncounted = new Set<string>();
-  /** After `learn`. */
-  refutation: Refutation | null = null;
+  /** How many rows have no known order with the previous one of their key, or could not be checked. */
+  unknown = 0;
+  refutation: Refutation | null;
 
-  constructor(boundaries: Boundaries) {
+  /** @param refutation one that was found earlier, in place of `learn` */
+  constructor(boundaries: Boundaries, refutation: Refutation | null = null) {
+    this.refutation = refutation;
+    this.#ofAll = refutation?.problem ?? null;
     this.#boundaries = boundaries;
   }
 
@@ -189,9 +193,10 @@ export class RowOrder {
     if (this.#last.size >= this.#forgetsAt) this.#forget(row);
     if (this.#last.size < KEYS.most) this.#last.set(key, row);
     else this.#ofAll ??= `The rows have more than ${String(KEYS.most)} keys, too many to check their order.`;
-    if (previous === undefined) return null;
-    this.#hasPair = true;
-    const problem = problemOf(previous, row);
+    const problem = previous === undefined ? null : problemOf(previous, row);
+    const isRefuted = previous !== undefined && this.refutation !== null;
+    if (problem !== null || isRefuted || !this.#last.has(key)) this.unknown += 1;
+    this.#hasPair ||= previous !== undefined;
     this.#ofPair ??= problem;
     return problem;
   }
@@ -199,7 +204,7 @@ export class RowOrder {
   /** A row that precedes this one by a value that is not NULL also precedes all that follow, unless another table is to come. */
   #forget(row: PlacedRow): void {
     this.#hasPair = true;
-    if (row.table.isOneOfSeveral !== true)
+    if (row.table.isOneOfSeveral !== true && this.refutation === null)
       for (const [key, last] of this.#last)
         if (!last.values.includes(null) && whyUnknown(last, row) === null) this.#last.delete(key);
     this.#forgetsAt = Math.max(KEYS.usual, 2 * this.#last.size);

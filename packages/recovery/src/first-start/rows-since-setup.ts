@@ -26,7 +26,7 @@ import { applyBoundaries } from '../history/boundaries.js';
 import { HistoryNotes } from '../history/notes.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
 import { Ledger } from '../ledger/ledger.js';
-import { ORDER_ACCEPTED, type StartingLine } from '../ledger/records.js';
+import { UNKNOWN_ORDER, type StartingLine } from '../ledger/records.js';
 import { idsOf, recordBaseline } from '../repair/baseline.js';
 import { plannedRowChecksum, RepairPlan, type PlannedRow } from '../repair/plan.js';
 import { readIds } from '../repair/unread-ids.js';
@@ -34,10 +34,12 @@ import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from '../verify/context.js';
 import { amendLine, lineIn } from '../ledger/starting-line.js';
-import { unknownOrder } from './snapshot-order.js';
+import { requireOrder } from './accepted-order.js';
 
 /** Ids for each read of rows. */
 const PAGE = 500;
+/** The most logs that one start begins. */
+const ATTEMPTS = 3;
 
 /**
  * Gives a new pipeline with a starting line its first offset.
@@ -81,7 +83,7 @@ export async function planRowsSinceSetup(
 
 /**
  * Throws the error that `planRowsSinceSetup` would throw for the rows that exist now. It reads the whole table, and
- * changes nothing.
+ * stores only what `requireOrder` has shown.
  */
 export async function checkRowsSinceSetup(
   config: PipelineConfig,
@@ -95,6 +97,9 @@ export async function checkRowsSinceSetup(
     await findRows(context, join, line, await existingSlot(context));
     const pages = plannedRows(context, join, order);
     while ((await pages.next()).done !== true);
+    // An application that keeps writing would outgrow every answer. The start asks about those rows, and leaves later ones to its log.
+    const shown = (await Ledger.read(context.lists, context.pipeline)).get(UNKNOWN_ORDER);
+    if (shown?.isAccepted !== true) await checkOrder(context, order);
   } finally {
     await Promise.all([join.close(), context.outbox.close()]);
   }
@@ -106,19 +111,35 @@ async function firstOffset(
   checkLine: () => Promise<void>,
 ): Promise<OffsetSeed> {
   const { recovery, confirmLock } = context;
-  const prepared = await existingSlot(context);
-  const seed = prepared ?? (await recovery.restart());
-  const watermark = await checkLine()
-    .then(() => storePlan(context, line, seed))
-    .catch(async (error: unknown) => {
-      // A slot that nobody reads would retain the log.
-      if (prepared === null)
+  const slot = await existingSlot(context);
+  let seed = slot ?? (await startOfStop(context));
+  for (let attempt = 1; ; attempt += 1) {
+    seed ??= await recovery.restart();
+    try {
+      await checkLine();
+      return { identity: seed.identity, watermark: await storePlan(context, line, seed) };
+    } catch (error) {
+      // A slot that nobody reads would retain the log. After a question about order it must, or the rows without one would grow.
+      const isKept =
+        seed === slot || (error instanceof PipelineError && error.code === 'PIPELINE_ORDER_UNKNOWN');
+      if (!isKept)
         await confirmLock()
           .then(() => recovery.undoRestart())
           .catch(() => undefined);
-      throw error;
-    });
-  return { identity: seed.identity, watermark };
+      // The log only spares the table some rows, so one that is lost meanwhile is begun again.
+      if (recovery.gapOf(error) !== 'lost' || attempt === ATTEMPTS) throw error;
+      await confirmLock();
+      seed = null;
+    }
+  }
+}
+
+/** Where the log began for an earlier start that has asked about order. Without a slot, only the record has that. */
+async function startOfStop({ lists, pipeline, recovery }: VerifyContext): Promise<OffsetSeed | null> {
+  const { start } = (await Ledger.read(lists, pipeline)).get(UNKNOWN_ORDER) ?? {};
+  if (start === undefined || parseIdentity(start.identity).slot !== undefined) return null;
+  const isSame = (await recovery.relate?.(start))?.kind === 'same' && !(await recovery.isUnproven(start));
+  return isSame ? start : null;
 }
 
 async function existingSlot({
@@ -213,7 +234,9 @@ async function storePlan(context: VerifyContext, line: StartingLine, start: Offs
     const plan = new RepairPlan(lists, pipeline);
     await plan.begin();
     const size = await plan.write(plannedRows(context, join, order));
-    await (await HistoryNotes.read(lists, pipeline)).setGap(plan.id, { state: 'compared', plan: plan.id });
+    await checkOrder(context, order, start);
+    const notes = await HistoryNotes.read(lists, pipeline);
+    await notes.setGap(plan.id, { state: 'compared', plan: plan.id, hasCheckedRows: true });
     await recordBaseline(context, line);
     await plan.finish(size);
     return repairPosition({ plan: plan.id, row: 0, log: watermark });
@@ -222,17 +245,21 @@ async function storePlan(context: VerifyContext, line: StartingLine, start: Offs
   }
 }
 
-/** Call it before the scan. Null if an operator has accepted the order. */
-async function orderFor({ outbox, lists, pipeline }: VerifyContext): Promise<RowOrder | null> {
-  const boundaries = await applyBoundaries(outbox, lists, pipeline);
-  return (await Ledger.read(lists, pipeline)).has(ORDER_ACCEPTED) ? null : new RowOrder(boundaries);
+/** Call it before the scan. */
+async function orderFor({ outbox, lists, pipeline }: VerifyContext): Promise<RowOrder> {
+  return new RowOrder(await applyBoundaries(outbox, lists, pipeline));
 }
 
-/** Throws if two rows of one key have no known order. */
+function checkOrder(context: VerifyContext, rows: RowOrder, start?: OffsetSeed): Promise<void> {
+  const found = { subject: 'The rows since the set-up', rows, order: context.outbox.order, start };
+  return requireOrder(context.lists, context.pipeline, found);
+}
+
+/** Passes the rows through `order` too. */
 async function* plannedRows(
   context: VerifyContext,
   join: IdJoin,
-  order: RowOrder | null,
+  order: RowOrder,
 ): AsyncGenerator<readonly PlannedRow[]> {
   for await (const ids of join.unmatched(PAGE)) {
     const planned = new Map<string, string>();
@@ -240,15 +267,12 @@ async function* plannedRows(
       context.signal.throwIfAborted();
       const rows = page.filter((row) => row !== null);
       const keyed = rows.map((row) => ({ id: row.id, key: keyOf(row, context.config) }));
-      await order?.check(context.outbox, keyed);
+      await order.check(context.outbox, keyed);
       for (const row of rows) planned.set(row.id, plannedRowChecksum(row));
     }
     // A row that was deleted meanwhile stays in the plan, whose delivery reports it.
     yield ids.map((id) => ({ id, mark: planned.get(id) ?? '' }));
   }
-  const problem = order?.problem ?? null;
-  if (problem !== null)
-    throw unknownOrder('The rows since the set-up', problem, context.outbox.order, context.pipeline);
 }
 
 /**

@@ -15,7 +15,7 @@ import { PipelineError, recordPlace, type PipelineConfig } from '@strandline/del
 import { recordBoundaries } from '../history/boundaries.js';
 import { listsOf } from '../history/notes.js';
 import { inPages, Ledger } from '../ledger/ledger.js';
-import { BASELINE, LINE, LINE_DRAFT, ORDER_ACCEPTED, SET_UP, type StartingLine } from '../ledger/records.js';
+import { BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from '../ledger/records.js';
 import { Edges, mappingOf, sampleOf } from './row-sample.js';
 import {
   amendLine,
@@ -44,8 +44,6 @@ export interface SetupFindings {
   readonly isConsumer?: boolean;
   /** The first start is to deliver the existing rows too. */
   readonly isSnapshot?: boolean;
-  /** The operator has accepted the order of the rows with which the pipeline begins, even where it is unknown. */
-  readonly acceptsOrder?: boolean;
 }
 
 export interface SetupReader extends Omit<LogReaderRequest, 'from' | 'pipeline'> {
@@ -86,15 +84,13 @@ export async function recordSetup(
   store: DeadLetterStore,
   pipeline: string,
   database: Database,
-  { wasEmpty, wasReset, isNew = false, isConsumer = false, isSnapshot = false, acceptsOrder }: SetupFindings,
+  { wasEmpty, wasReset, isNew = false, isConsumer = false, isSnapshot = false }: SetupFindings,
   reader?: SetupReader,
 ): Promise<RecordedSetup | null> {
   const lists = store.idLists?.();
   const hasRun = ((await store.checkpoints?.load(pipeline)) ?? null) !== null;
   if (lists === undefined) return hasRun ? null : { existing: null, isKept: false, unseen: [], stamps: [] };
   if (!hasRun) await lists.prepare();
-  // A start snapshot stops for its order after the pipeline has claimed the store.
-  if (acceptsOrder === true) await (await Ledger.read(lists, pipeline)).set(ORDER_ACCEPTED, '');
   if (reader !== undefined)
     await recordBoundaries(reader.source, lists, { ...reader, pipeline }).catch((error: unknown) => {
       // Other checks report a table that cannot be read.

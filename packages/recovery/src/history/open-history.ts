@@ -19,6 +19,7 @@ import {
   type HistoryMarker,
   type PipelineConfig,
 } from '@strandline/delivery';
+import { awaitsFirstSession } from '../ledger/starting-line.js';
 import { earlierGenerations, rebased, recordedEnd } from './generations.js';
 import { beginNoting, LateEvents } from './late-keys.js';
 import { LogWriter } from './log-writer.js';
@@ -120,7 +121,10 @@ export async function openHistory(
   const fence = { pipeline: storedAs(config), epoch };
   const notes = await HistoryNotes.read(lists, config.name);
   const late = lists && config.partition === undefined ? new LateEvents(lists, config.name) : undefined;
-  const isFirst = async (): Promise<boolean> => !isCommitted && isFirstStart(config, { spans: [], fence });
+  // A repair has replaced the first offset, and has all rows since the starting line.
+  const isFromLine = at.kind === 'repair' && awaitsFirstSession(notes.all);
+  const isFirst = async (spans: readonly HistorySpan[] = []): Promise<boolean> =>
+    !isCommitted && spans.length === 0 && (isFromLine || isFirstStart(config, fence));
   if (late !== undefined) await beginNoting(notes.all, config.history, fence, isFirst);
   const owned = await claimHistory(config.history, fence, log, late);
   const found =
@@ -132,7 +136,7 @@ export async function openHistory(
     at.kind === 'log' && around(owned.spans.map(beforeExpiry), watermark, compare) !== undefined;
   const span = found ?? {
     ...owned.newSpan(watermark),
-    ...(!isCommitted && (await isFirstStart(config, owned)) && { since: null }),
+    ...((await isFirst(owned.spans)) && { since: null }),
   };
   const isUnbroken =
     at.kind === 'log' && found !== undefined && isSameServer(found.identity, stream.identity);
@@ -209,11 +213,7 @@ function tableSpan(
 }
 
 /** Whether an offset that no owner has committed is the pipeline's first, so that no event precedes its history. */
-async function isFirstStart(
-  config: PipelineConfig,
-  { spans, fence }: Pick<OwnedHistory, 'spans' | 'fence'>,
-): Promise<boolean> {
-  if (spans.length > 0) return false;
+async function isFirstStart(config: PipelineConfig, fence: OwnedHistory['fence']): Promise<boolean> {
   if (fence.epoch === 1) return true;
   // The offset store's record of an `offsets set` can be lost with that store. An earlier owner's checkpoint is in the
   // SQL store, and survives.

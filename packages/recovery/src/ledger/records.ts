@@ -297,17 +297,21 @@ export const BOUNDARIES = kind('boundaries', { item: json(z.tuple([text, text, i
 
 // A first start.
 
+const seed = z.object({ identity: z.record(text, text), watermark: text });
+
 /**
- * An empty note: an operator has accepted the order of the start snapshot, or of the rows since the set-up. The first session that
- * begins after those removes it. `setup`, 0.8.0.
+ * The stop at rows without a known order, in the start snapshot or since the set-up, and the operator's answer. The first session that
+ * begins after those rows removes it. See `first-start/accepted-order.ts`. A start and `setup`, 0.8.0.
  */
-export const ORDER_ACCEPTED = kind('order accepted', { note: TEXT });
+export const UNKNOWN_ORDER = kind('unknown order', {
+  note: json(z.object({ order: text, rows: number, start: seed.optional(), isAccepted: z.boolean() })),
+});
 
 const line = z.object({
   /** As the config names them. */
   tables: texts,
   /** The offset that a first start has planned, in case the offset store loses it before there is a checkpoint. */
-  offset: z.optional(z.object({ identity: z.record(text, text), watermark: text })),
+  offset: seed.optional(),
   /** Since 0.7.0. */
   found: z.optional(
     z.object({

@@ -26,6 +26,11 @@ export function lineIn(ledger: Ledger): StartingLine | null {
   return note?.wasEmpty === true ? note : ledger.get(LINE);
 }
 
+/** Whether a first start has recorded its baseline and its offset, and no session has run yet. No event precedes the history then. */
+export function awaitsFirstSession(ledger: Ledger): boolean {
+  return lineIn(ledger)?.offset !== undefined;
+}
+
 /** Changes the line that `lineIn` has found. */
 export async function amendLine(
   ledger: Ledger,

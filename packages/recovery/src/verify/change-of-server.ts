@@ -18,6 +18,7 @@ import {
 } from '@strandline/core';
 import {
   AlreadySettled,
+  decodeProgress,
   differs,
   fingerprintOf,
   isIdentical,
@@ -38,7 +39,7 @@ import { eventsUntil, readIds } from '../repair/unread-ids.js';
 import { IdJoin } from '../support/id-join.js';
 import { waitingLetters } from './parked-keys.js';
 import { Comparison } from './comparison.js';
-import { loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
+import { isInSnapshot, loadOffset, type CheckedOffset, type VerifyContext } from './context.js';
 import { passedBy, type IsPassed } from './late-rows.js';
 import type { LogGap, MissingRow } from './report.js';
 
@@ -66,14 +67,15 @@ const COMPARED_EVENTS = 1_000;
  *
  * The checkpoint is tested as well as the offset, because it still names the last owner's server after an operator has
  * set the offset on a new one. It is not tested during a repair, which has already compared the table on the server
- * that its offset names.
+ * that its offset names, or before a new start snapshot, which reads the whole table.
  */
 export async function isUnproven(
   recovery: Pick<LogRecovery, 'isUnproven'> | undefined,
   progress: SavedProgress,
 ): Promise<boolean> {
   const { offset, owner, behind } = progress;
-  const isRepaired = behind === null && repairOf(offset?.watermark) !== null;
+  const isNewSnapshot = offset !== null && isInSnapshot(offset) && !decodeProgress(offset).isCommitted;
+  const isRepaired = behind === null && (isNewSnapshot || repairOf(offset?.watermark) !== null);
   for (const saved of offset === null ? [] : [offset, isRepaired ? null : owner?.checkpoint]) {
     const seed = saved && {
       identity: saved.identity,

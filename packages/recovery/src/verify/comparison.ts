@@ -323,6 +323,8 @@ export class Comparison {
     const hidden = await outbox.hiddenTables();
     const rows = this.#join.rows + (this.#recentRows?.older.rows ?? 0);
     const isUnusable = gap?.kind === 'unusable';
+    // Before the first event, only the counter can show that the rows of a gap were not deleted.
+    const isBare = rows === counts.pending && !(hasGap && (await outbox.hasFirstRow()));
     const findings: Findings = {
       gap,
       isKept: log.kept !== undefined,
@@ -345,7 +347,7 @@ export class Comparison {
       // gone back in time, because pruning may have relied on records that are now lost.
       looksEmptied:
         log.offset.behind === 'SQL store' ||
-        (context.config.prune === undefined && (rows === counts.pending || notes.hasDeletedRows)),
+        (context.config.prune === undefined && (isBare || notes.hasDeletedRows)),
     };
     const isWhole = log.kept?.isComplete === true && gaps.length === 0 && listed.missing === 0;
     const ofGaps = isWhole ? [] : gapDoubts(findings);

@@ -27,6 +27,7 @@ import {
   type SavedProgress,
 } from '@strandline/delivery';
 import { listsOf } from '../history/notes.js';
+import { awaitsFirstSession, readIfPresent } from '../ledger/starting-line.js';
 import { baselineLists, type BaselineList } from '../repair/baseline.js';
 import type { LogGap } from './report.js';
 
@@ -162,6 +163,10 @@ export async function loadOffset({
   return { ...offset, progress, saved, behind, ...(wasSetBeforeMove && { wasSetBeforeMove }) };
 }
 
+export function isInSnapshot(offset: Offset | null): boolean {
+  return offset !== null && decodeProgress(offset).at.kind === 'snapshot';
+}
+
 /** The settled ranges may have had dead letters, and the plan of a repair is gone, so only the offset's place in the log counts. */
 async function withoutStore(config: PipelineConfig): Promise<SavedProgress> {
   const progress = await loadProgress(config);
@@ -177,7 +182,7 @@ export async function loadBaseline({
   isStoreLost,
 }: Pick<VerifyContext, 'history' | 'lists' | 'pipeline' | 'isStoreLost'>): Promise<readonly BaselineList[]> {
   if (isStoreLost === true) return [];
-  if ((await history.state(pipeline)) === null)
+  if ((await history.state(pipeline)) === null && !awaitsFirstSession(await readIfPresent(lists, pipeline)))
     throw unavailable(
       'it has not run with history yet',
       'Start it; rows committed after that can be verified.',

@@ -31,7 +31,13 @@ import { writeRepairRecord } from '../repair/record.js';
 import { addToProblem, setRemedy } from '../support/add-to-problem.js';
 import { asGap, isUnproven, refuteLog } from './change-of-server.js';
 import { Comparison, type Compared } from './comparison.js';
-import { openContext, withRepairLock, type LockedContext, type VerifyContext } from './context.js';
+import {
+  isInSnapshot,
+  openContext,
+  withRepairLock,
+  type LockedContext,
+  type VerifyContext,
+} from './context.js';
 import {
   describeLostEvents,
   reportUnnoticedLoss,
@@ -40,6 +46,7 @@ import {
   type ReadEvents,
 } from './lost-events.js';
 import { planRepair } from './plan-repair.js';
+import { restartSnapshot } from './restart-snapshot.js';
 import { mayBeRestored, whyUnsafe, whyUnusable } from './safety.js';
 import { chooseGapRemedy } from './gap-remedy.js';
 
@@ -106,15 +113,20 @@ export class OnGap {
    * another process replaces it.
    *
    * A log that cannot be checked is not read. The error is transient if its cause can pass, and otherwise a `DoubtError`.
+   *
+   * @param isStart the caller runs the pipeline, and so may replace a start snapshot, whose log cannot be checked
    */
-  async check(): Promise<void> {
+  async check(isStart = true): Promise<void> {
     const progress = await loadProgress(this.#config);
     const subject = await this.#subjectOf(progress);
     if (listsOf(this.#config) === undefined) await new LogDoubts(this.#config).refuse(uncompared(progress));
     else {
       if (!isComparable(this.#config)) await new LogDoubts(this.#config).refuse(UNCOMPARED_SERVER);
       const refutation = await this.#withContext((context) =>
-        withRepairLock(context, () => refuteLog(context, 'start')),
+        withRepairLock(context, async (locked) => {
+          if (isStart && this.#config.onGap === 'repair') await replaceUnprovenSnapshot(locked);
+          return refuteLog(context, 'start');
+        }),
       ).catch((cause: unknown) => this.#unlessAccepted(cause));
       if (refutation !== null) throw refutation;
     }
@@ -124,7 +136,7 @@ export class OnGap {
   /** For a command, which can come before any owner has checked a new server. */
   async checkIfNew(): Promise<void> {
     if (listsOf(this.#config) !== undefined && (await this.mustCheck(await loadProgress(this.#config))))
-      await this.check();
+      await this.check(false);
   }
 
   /** Whether the table shows that the pipeline lacks no row. False if it cannot be compared. */
@@ -198,12 +210,7 @@ export class OnGap {
     const { source, name: pipeline } = this.#config;
     const opening = { pipeline, signal: this.#signal, log: this.#log };
     const { offset } = await loadProgress(this.#config);
-    if (
-      offset === null ||
-      listsOf(this.#config) === undefined ||
-      decodeProgress(offset).at.kind === 'snapshot'
-    )
-      return;
+    if (offset === null || listsOf(this.#config) === undefined || isInSnapshot(offset)) return;
     if ((await source.inspect(opening)).isOwned === true) return;
     const { watermark: after, identity } = inLog(offset);
     const gap = await source.reader({ ...opening, from: { after, identity }, isOffset: true }).then(
@@ -303,6 +310,13 @@ export class OnGap {
     const [{ code }, repairs] = [error, this.#config.onGap === 'repair'];
     log.warn({ code, problem: problemOf(error) }, 'the log has a gap; comparing the outbox with the history');
     try {
+      if (repairs && isInSnapshot((await loadProgress(this.#config)).offset)) {
+        // A gap that a new snapshot does not remove would recur for ever.
+        this.#attempts += 1;
+        const reason = this.#attempts > ATTEMPTS ? 'The gap has recurred.' : await restartSnapshot(context);
+        if (reason !== null) throw notRepaired(error, reason);
+        return 0;
+      }
       const refutation = code === 'PIPELINE_LOG_INCOMPLETE' ? error : await refuteLog(context, 'repair');
       const refuted = refutation && asGap(refutation, 'lost');
       const { found, at, rows, isBounded } = await planRepair(
@@ -357,6 +371,13 @@ export class OnGap {
     const { source, name: pipeline } = this.#config;
     return source.recovery?.({ pipeline, signal: this.#signal, log: this.#log });
   }
+}
+
+/** If that is refused, the check finds that it cannot be made. */
+async function replaceUnprovenSnapshot(context: LockedContext): Promise<void> {
+  const progress = await loadProgress(context.config);
+  if (isInSnapshot(progress.offset) && (await isUnproven(context.recovery, progress)))
+    await restartSnapshot(context);
 }
 
 function waitsToCheck(cause: StrandlineError): StrandlineError {

@@ -7,7 +7,7 @@ import { entriesOf } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { openContext } from './context.js';
 
-/** For `setup` and `doctor`: the contradiction that a repair would find between the history and the table's order. Null if there is none. */
+/** The contradiction that a repair would find between the history and the table's order. Null if there is none. */
 export async function findRefutedOrder(
   config: PipelineConfig,
   { signal, log }: Pick<LogReaderRequest, 'signal' | 'log'>,

@@ -51,7 +51,7 @@ export async function whyUnsafe(
  */
 export async function mayBeRestored(
   context: VerifyContext,
-  { offset, resume }: Compared['log'],
+  { offset, resume }: Pick<Compared['log'], 'offset' | 'resume'>,
 ): Promise<boolean> {
   if (offset.behind !== 'SQL store' || resume !== null) return false;
   const { source, pipeline, signal, log } = context;

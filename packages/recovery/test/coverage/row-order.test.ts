@@ -42,12 +42,28 @@ test.each([
 test.each([
   [['1', '2', '51'], null],
   [['1', '51', '2'], 'Rows 3 and 52 of t have the same key, and the same at.'],
-])('a counter breaks the ties of snapshotOrder unless the history, %j, contradicts it', async (ids, problem) => {
-  const rows = new Map([...ids, '3', '52'].map((id) => [id, ['noon', id]]));
-  const found = { table: 't', columns: ['at', 'id'], counter: 'id', rows, rankedBy: 'at', ranks: new Map() };
-  const reader: Pick<CompleteOutbox, 'orderValues'> = { orderValues: () => Promise.resolve([found]) };
-  const [outbox, order] = [reader as CompleteOutbox, new RowOrder(new Map())];
-  await order.learn(outbox, ids.map((id) => ({ id, key: 'k' }) as HistoryEntry));
-  await order.check(outbox, ['3', '52'].map((id) => ({ id, key: 'k' })));
-  expect(order.problem).toBe(problem);
-});
+])(
+  'a counter breaks the ties of snapshotOrder unless the history, %j, contradicts it',
+  async (ids, problem) => {
+    const rows = new Map([...ids, '3', '52'].map((id) => [id, ['noon', id]]));
+    const found = {
+      table: 't',
+      columns: ['at', 'id'],
+      counter: 'id',
+      rows,
+      rankedBy: 'at',
+      ranks: new Map(),
+    };
+    const reader: Pick<CompleteOutbox, 'orderValues'> = { orderValues: () => Promise.resolve([found]) };
+    const [outbox, order] = [reader as CompleteOutbox, new RowOrder(new Map())];
+    await order.learn(
+      outbox,
+      ids.map((id) => ({ id, key: 'k' }) as HistoryEntry),
+    );
+    await order.check(
+      outbox,
+      ['3', '52'].map((id) => ({ id, key: 'k' })),
+    );
+    expect(order.problem).toBe(problem);
+  },
+);

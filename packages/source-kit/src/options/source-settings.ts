@@ -21,6 +21,7 @@ export function commonSettings(
     database: database ?? null,
     tables: mappings.map(({ table }) => table),
     hasSeveral: config.outboxes.length > 0,
+    hasSnapshotFilter: mappings.some(({ snapshotWhere }) => snapshotWhere !== undefined),
     columns: mappings.flatMap((mapping) => {
       const { id, type = [], payload = [], headers = [], columns } = mapping;
       return [id, keyFields(mapping).map(({ column }) => column), type, payload, headers, columns].flat();

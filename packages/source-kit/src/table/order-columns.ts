@@ -4,7 +4,7 @@ import { hasIdPath, type OutboxTable } from '../options/outbox-options.js';
 import { isCreationTime, type KnownOrder, type OrderCandidate } from './known-order.js';
 
 /** The standard outbox counts its inserts from here. A migration numbers the existing rows from 1. */
-const FIRST_INSERT = 1_000_000_000_000n;
+export const FIRST_INSERT = 1_000_000_000_000n;
 
 /** A row's id, and then the texts of the columns that were asked for. Times are in UTC. */
 type Texts = readonly [id: string | null, ...values: (string | null)[]];

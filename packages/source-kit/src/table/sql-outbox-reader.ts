@@ -32,6 +32,7 @@ export interface OutboxSession extends StampedOutbox, Partial<HorizonOutbox> {
   ): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
   remap(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]>;
   hasRowsWithoutId(): Promise<boolean>;
+  hasFirstRow?(): Promise<boolean>;
   /** May include ids that the server considers equal to a requested one. */
   ids(ids: readonly string[]): Promise<readonly string[]>;
   orderValues(ids: readonly string[]): Promise<readonly OrderedRows[]>;
@@ -111,6 +112,10 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
 
   hasRowsWithoutId(): Promise<boolean> {
     return this.#query((session) => session.hasRowsWithoutId());
+  }
+
+  hasFirstRow(): Promise<boolean> {
+    return this.#query(async (session) => (await session.hasFirstRow?.()) === true);
   }
 
   async existing(ids: readonly string[]): Promise<readonly string[]> {

@@ -1,6 +1,5 @@
 import { PermanentError, StrandlineError, type OffsetStore, type OutboxEvent } from '@strandline/core';
 import { definePipeline, type Pipeline, type PipelineOptions } from '@strandline/pipeline';
-import { exempt } from '../exemptions.js';
 import { rowNumberOf } from '../recovery/events.js';
 import type { OffsetServer } from '../recovery/offset-server.js';
 import type { Link, Process } from '../recovery/process.js';
@@ -48,7 +47,6 @@ export class Service {
   /** Its next processes know no environment, like those of 0.7.0 without the option `defaults`. */
   isEarlierRelease = false;
   hasPlainName = false;
-  hadEarlyGap = false;
   hasLostStore = false;
   /** The codes of the doubts that `verify` must report. */
   doubts: readonly string[] = [];
@@ -212,8 +210,6 @@ export class Service {
       error instanceof StrandlineError && /^PIPELINE_(IDENTITY|STORE_BEHIND)$/.test(String(error.code));
     const isFormer = client.site !== this.environment.site;
     if (isQuestion && this.truth !== null && !isFormer) this.question = error as StrandlineError;
-    else if (exempt('earlyGap', this.hadEarlyGap && text.includes('The log no longer has')))
-      world.isOver ||= text.includes('repair was refused');
     else if (!isTransient && !(isQuestion && (mayAsk || isFormer)))
       world.broken('a start stops needlessly', text);
     this.kill(client, isQuestion ? RESTART_REFUSED : RESTART);

@@ -465,7 +465,6 @@ export class Steps {
     world.usesTunnel = false;
     for (const service of services) {
       service.account.shaken();
-      if (kind === 'log' || kind === 'failover') service.hadEarlyGap = service.account.handled.size === 0;
       const [client] = service.running;
       if (kind === 'crash' && client !== undefined) service.kill(client);
     }

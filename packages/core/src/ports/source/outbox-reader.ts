@@ -100,6 +100,8 @@ export interface OutboxReader {
   remap?(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]>;
   /** Whether some row has no id. No scan lists such a row. */
   hasRowsWithoutId?(): Promise<boolean>;
+  /** Whether the table is known to have the first row that its counter has numbered, or never to have had a row. */
+  hasFirstRow?(): Promise<boolean>;
   /** Those of the ids that are in the table. */
   existing(ids: readonly string[]): Promise<readonly string[]>;
   /** The order of an `insertion` scan, for people: `created_at, id`. */

@@ -67,6 +67,8 @@ export interface SourceSettings {
   readonly hasSeveral: boolean;
   /** It reads logical messages. They have no rows, so no comparison with a table shows a lost one. */
   readonly hasMessages?: boolean;
+  /** Whether a table has `snapshotWhere`. */
+  readonly hasSnapshotFilter?: boolean;
   /** On MySQL and MariaDB, the outbox if it lies in another database than the URL's. */
   readonly foreignTable?: string | undefined;
   /** The mapped columns, beginning with the first table's id. */
