@@ -25,8 +25,7 @@ interface Use {
 export class IdempotencyKeys {
   readonly #world: World;
   readonly #uses = new Map<string, Use[]>();
-  /** The pipeline has stopped at an id without a record of an earlier insert. */
-  #hasDoubted = false;
+  #hasStopped = false;
   /** Every entry that the store's history has had, and the key of each row. A restore takes both back. */
   #recorded = new Set<string>();
   #keys = new Map<Row, { readonly key: string; readonly use: Use }>();
@@ -56,7 +55,8 @@ export class IdempotencyKeys {
   ): void {
     const { oracle, rows } = this.#world;
     if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
-      if (!this.#mayLookNew(row))
+      // The answer that the ids have started over also covers those without a record.
+      if (!this.#mayLookNew(row) && !exempt('unrecordedId', this.#hasStopped && this.#world.wasHistoryOff))
         oracle.broken('a key changes although no id is reused', `${nameOf(row)} has ${key}`);
     const uses = this.#uses.get(key) ?? [];
     this.#uses.set(key, uses);
@@ -100,8 +100,9 @@ export class IdempotencyKeys {
     // A late commit with a very low id cannot be told from a counter that has started over.
     const isFarBelow =
       ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#world.wasHistoryOff;
-    if (exempt('unrecordedId', isFarBelow)) this.#hasDoubted = true;
-    else if (ofId.length < 2 || ofId.every(isSettledOn))
+    this.#hasStopped = true;
+    if (exempt('unrecordedId', isFarBelow)) return;
+    if (ofId.length < 2 || ofId.every(isSettledOn))
       if (!exempt('unacceptedReformat', this.#world.wereTextsRestored || this.#world.hasUnaccepted))
         oracle.broken('a redelivery stops the pipeline', message);
   }
@@ -110,9 +111,7 @@ export class IdempotencyKeys {
     const world = this.#world;
     return (
       exempt('unacceptedReformat', world.wereTakenForNew || row.n < world.reformattedBelow) ||
-      exempt('undeletedRow', world.mayBeForgotten(row)) ||
-      // The operator has answered that the ids have started over, which covers those without a record.
-      exempt('unrecordedId', this.#hasDoubted)
+      exempt('undeletedRow', world.mayBeForgotten(row))
     );
   }
 
