@@ -1,5 +1,6 @@
 import { startReplica, withConnection } from '@strandline/servers';
-import { createConnection } from 'mysql2/promise';
+import { waitUntil } from '@strandline/test-kit';
+import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, describe, expect, test } from 'vitest';
 import {
   binlogFiles,
@@ -156,6 +157,14 @@ describe.each(POSITION_KINDS)('a log reader on %s', (_, kind, settings) => {
       await db.pool.query('FLUSH BINARY LOGS');
     }
     await owner.untilEvents(3);
+    // MariaDB logs a checkpoint for a new file some time after the flush.
+    if (kind === 'mariadb')
+      await waitUntil('the last file has its checkpoint', async () => {
+        const [files] = await db.pool.query<RowDataPacket[]>('SHOW BINARY LOGS');
+        const last = String(files.at(-1)?.['Log_name']);
+        const [events] = await db.pool.query<RowDataPacket[]>('SHOW BINLOG EVENTS IN ?', [last]);
+        return events.some((event) => event['Event_type'] === 'Binlog_checkpoint' && event['Info'] === last);
+      });
     const state = await inspect(db.url);
     const { head } = state;
     expect(state.retainedBytes).toBe((await binlogFiles(db.pool)).bytes);
