@@ -164,10 +164,11 @@ export class ExpiredIds {
 
   /** Call it before the segment is deleted. */
   async add({ ids, latest }: ExpiredSegment, identity: SourceIdentity): Promise<void> {
-    if (ids.every((id) => integerOf(id) === null)) return;
+    if (ids.every((id) => integerOf(id, tableOfId(id, identity)) === null)) return;
     const tables = await this.read();
     for (const text of ids) {
-      const [id, table] = [integerOf(text), tableOfId(text, identity)];
+      const table = tableOfId(text, identity);
+      const id = integerOf(text, table);
       if (id === null) continue;
       const { runs = new IdRuns(), until = latest } = tables.get(table) ?? {};
       runs.add(id);
@@ -190,6 +191,6 @@ export function isChecked({ identity }: HistorySpan): boolean {
 }
 
 /** The name of an integer id's table in `ExpiredIds`. */
-export function tableOfId(id: string, { table = '' }: SourceIdentity): string {
-  return id.includes(':') ? id.slice(0, id.lastIndexOf(':')) : table;
+export function tableOfId(id: string, { table = '', outboxes }: SourceIdentity): string {
+  return outboxes !== undefined && id.includes(':') ? id.slice(0, id.indexOf(':')) : table;
 }

@@ -22,9 +22,9 @@ export async function checkLetters(
   const [client, check] = [deadLetters.desk(), new ReuseCheck(parts)];
   try {
     for await (const page of deadLetterPages(deadLetters, pipeline, signal, { content: false })) {
-      const letters = page.filter(({ event }) => integerOf(event.id) !== null);
+      const letters = page.filter(({ event }) => integerOf(event.id, event.table) !== null);
       if (letters.length === 0) continue;
-      for (const { event } of letters) parts.seen.cover(event.table, integerOf(event.id) ?? NaN);
+      for (const { event } of letters) parts.seen.cover(event.table, integerOf(event.id, event.table) ?? NaN);
       for (const { id, reason } of await unchecked(parts, letters)) {
         const letter = await client.show(pipeline, id);
         if (letter !== null) await check.checkLetter(letter.event, reason === 'undeliverable');
@@ -51,8 +51,9 @@ async function unchecked(parts: ReuseCheckParts, letters: readonly DeadLetter[])
     if (reason === 'undeliverable') return true;
     if (ofId === undefined)
       return (
-        expired.get(tableOfId(event.id, { table: event.table }))?.runs.has(integerOf(event.id) ?? NaN) !==
-        true
+        expired
+          .get(tableOfId(event.id, parts.stream.identity))
+          ?.runs.has(integerOf(event.id, event.table) ?? NaN) !== true
       );
     const { entries = [], expiredChecksum = null } = ofId;
     return !entries.every(isOwn) || (entries.length > 0 && expiredChecksum !== null);

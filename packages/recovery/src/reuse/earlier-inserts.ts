@@ -102,7 +102,8 @@ export async function earlierInserts(
     ];
     const time = stamp?.committedAt ?? expiredBefore(records);
     const forgotten = expired === false ? undefined : expired.get(tableOfId(id, stream.identity));
-    const isForgotten = !hasEvent(recorded.get(id)) && forgotten?.runs.has(integerOf(id) ?? NaN) === true;
+    const isForgotten =
+      !hasEvent(recorded.get(id)) && forgotten?.runs.has(integerOf(id, table) ?? NaN) === true;
     const isRemembered = (expiredChecksum ?? null) !== null || (spans?.length === 0 && !isForgotten);
     // Of an undeliverable row, `kept` also has the type.
     const isKept = kept.some(

@@ -47,7 +47,7 @@ export async function replayCheck(
   const seen = new SeenIds(spans, stream.identity);
   if (!isPassed({ position: stream.offset.watermark }))
     for await (const event of unreadBefore(config, stream, opening)) {
-      const id = integerOf(event.id);
+      const id = integerOf(event.id, event.table);
       if (id !== null && !isPassed(event)) seen.add(event.table, id);
     }
   const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten: () => [] };

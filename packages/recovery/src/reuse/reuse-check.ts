@@ -40,8 +40,6 @@ import { addUnrecorded, hasUnrecordedPast } from './unrecorded-ids.js';
 const RETRY_DELAY = 100;
 /** The records that are written at once. */
 const WRITES = 16;
-/** The most ids that a replay remembers as text. */
-const MAX_TEXTS = 100_000;
 
 /** An event whose id may have been used. */
 interface Suspect {
@@ -88,7 +86,6 @@ export class ReuseCheck implements IdCheck {
   #mayHaveForgotten: boolean | undefined;
   /** The latest transaction's ids that are no integers. It can move a row that it has inserted. */
   #transaction = { id: '', ids: new Set<string>() };
-  readonly #texts = new Set<string>();
 
   constructor(parts: ReuseCheckParts) {
     const { notes, stream, config } = parts;
@@ -104,14 +101,16 @@ export class ReuseCheck implements IdCheck {
     this.#suspects = null;
     let mayMove: boolean | undefined;
     for (const event of events) {
-      const id = integerOf(event.id);
+      const id = integerOf(event.id, event.table);
       if (id === null && (!(mayMove ??= this.#rowsMayMove) || isFromTable(event))) continue;
       if (isChecked?.(event) === true) continue;
       if (id === null) {
         (this.#suspects ??= new Map()).set(event, this.#unordered(event));
         continue;
       }
-      const answer = this.#addText(event, id) ?? seen.add(event.table, id);
+      // A replay records nothing, and its memory has only integers, in which the ids 01 and 1 are the same.
+      const isPadded = isChecked !== undefined && /(?:^|:)0\d+$/.test(event.id);
+      const answer = isPadded ? 'unknown' : seen.add(event.table, id);
       if (answer === 'new') continue;
       const suspect = { id, wasRead: answer === 'again', highest: seen.highest(event.table) };
       (this.#suspects ??= new Map()).set(event, suspect);
@@ -180,7 +179,7 @@ export class ReuseCheck implements IdCheck {
       (isUndeliverable || isAlike({ ...one, checksum: null }, event, this.#rules));
     const rivals = others.filter((one) => one.reuse === undefined && !mayBeOwnRow(one));
     const highest = this.#parts.seen.highest(event.table);
-    const suspect = { id: integerOf(event.id) ?? Infinity, wasRead: false, highest };
+    const suspect = { id: integerOf(event.id, event.table) ?? Infinity, wasRead: false, highest };
     const judged = rivals.length === 0 ? own : this.#judge(event, own, suspect, rivals);
     if (typeof judged === 'function') throw await judged();
     const insert = others.includes(judged) ? own : judged;
@@ -202,9 +201,8 @@ export class ReuseCheck implements IdCheck {
   lookAhead(): (event: OutboxEvent) => boolean {
     const ahead = new Map<string, IdRuns>();
     return ({ id: text, table, position }) => {
-      const id = integerOf(text);
+      const id = integerOf(text, table);
       if (id === null) return !this.#rowsMayMove;
-      if (this.#texts.has(text)) return false;
       if (!ahead.has(table)) ahead.set(table, new IdRuns());
       if (!this.#parts.seen.mayHave(table, id)) return ahead.get(table)?.add(id) === true;
       const waiting = this.#batch.find((one) => one.id === text && one.position === position);
@@ -215,19 +213,6 @@ export class ReuseCheck implements IdCheck {
   /** An id that is no integer comes again only when its row moves. No bound shows that it is new, so each one is looked up then. */
   get #rowsMayMove(): boolean {
     return this.#parts.stream.identity['rowsMayMove'] !== undefined;
-  }
-
-  /**
-   * A replay records nothing, so only its memory shows that an id has come again. The integer cannot, where several ids end with it,
-   * as `order-7:1` and `order-8:1` do, or `01` and `1`. Undefined if the integer is to decide.
-   */
-  #addText({ id: text, table }: OutboxEvent, id: IntegerId): 'again' | 'unknown' | undefined {
-    if (this.#parts.isChecked === undefined) return undefined;
-    if (text === String(id) || text === `${table}:${String(id)}`) return undefined;
-    if (this.#texts.has(text)) return 'again';
-    if (this.#texts.size >= MAX_TEXTS) return undefined;
-    this.#texts.add(text);
-    return 'unknown';
   }
 
   #unordered({ id, transaction }: OutboxEvent): Suspect {
@@ -325,7 +310,11 @@ export class ReuseCheck implements IdCheck {
 
   readonly #isUnresolved = (event: OutboxEvent): boolean => {
     const upTo = this.#reusedUpTo.get(event.table);
-    return upTo !== undefined && (integerOf(event.id) ?? Infinity) <= upTo && !this.#resolved.has(event);
+    return (
+      upTo !== undefined &&
+      (integerOf(event.id, event.table) ?? Infinity) <= upTo &&
+      !this.#resolved.has(event)
+    );
   };
 
   /** Gives events that were checked earlier their `reuse`, and returns those that are moved rows. */
@@ -352,7 +341,7 @@ type Stop = Exclude<IdVerdict, 'moved'>;
 /** Ids commit out of order, so one below that of the stop is covered too, if it had committed when the operator answered. */
 function coversAsNew({ id: first, upTo, answer }: Reuse, event: OutboxEvent, id: IntegerId): boolean {
   if (answer?.is !== 'new' || id > (integerOf(upTo ?? '') ?? Infinity)) return false;
-  return id >= (integerOf(first) ?? NaN) || timeOf(event) <= answer.at;
+  return id >= (integerOf(first, event.table) ?? NaN) || timeOf(event) <= answer.at;
 }
 
 function coversAsMoved(

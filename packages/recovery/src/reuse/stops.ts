@@ -98,10 +98,12 @@ export function outdatedBy(
   const reuses = notes.all.each(REUSE).flatMap(([, reuse]) => (reuse.answer?.is === 'moved' ? [] : reuse));
   return ({ stamp, transaction }, row) =>
     reuses.some(({ table, id: first, upTo, committedAt }) => {
-      const id = table === row.table ? (integerOf(row.id) ?? NaN) : NaN;
+      const id = table === row.table ? (integerOf(row.id, table) ?? NaN) : NaN;
       const time = stamp?.committedAt ?? (Date.parse(transaction?.commitTime ?? '') || 0);
       return (
-        time < committedAt && id >= (integerOf(first) ?? NaN) && id <= (integerOf(upTo ?? '') ?? Infinity)
+        time < committedAt &&
+        id >= (integerOf(first, table) ?? NaN) &&
+        id <= (integerOf(upTo ?? '') ?? Infinity)
       );
     });
 }

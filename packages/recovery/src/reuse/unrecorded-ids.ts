@@ -50,7 +50,7 @@ export async function addUnrecorded(
   const isRecent = (event: OutboxEvent): boolean =>
     timeOf(event) > since - CLOCK_TOLERANCE && start !== undefined && compare(event.position, start) > 0;
   const unknown = events.flatMap((event) => {
-    const [id, inserts] = [integerOf(event.id), earlier.get(nameOf(event))];
+    const [id, inserts] = [integerOf(event.id, event.table), earlier.get(nameOf(event))];
     return id === null || inserts?.length !== 0 || isFromTable(event) ? [] : { event, id, inserts };
   });
   for (const [table, ofTable] of Map.groupBy(unknown, ({ event }) => event.table)) {
@@ -78,7 +78,7 @@ async function knownIds(records: Records, event: OutboxEvent, above: IntegerId):
   const search = async (pages: AsyncIterable<readonly string[]>, isBaseline: boolean): Promise<void> => {
     for await (const page of pages) {
       for (const text of page) {
-        const id = tableOfId(text, stream.identity) === table ? integerOf(text) : null;
+        const id = tableOfId(text, stream.identity) === table ? integerOf(text, table) : null;
         if (id === null) continue;
         if (id < known.lowest) known.lowest = id;
         if (id > known.highest) known.highest = id;

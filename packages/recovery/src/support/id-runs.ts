@@ -4,7 +4,7 @@ export type IntegerId = number | bigint;
 const [ZERO, MINUS, COLON] = [48, 45, 58];
 
 /** Null unless the id is an integer, apart from the table and colon that precede it with `outboxes`. It runs for each event. */
-export function integerOf(id: string): IntegerId | null {
+export function integerOf(id: string, table = ''): IntegerId | null {
   let start = id.length;
   let value = 0;
   for (let unit = 1; start > 0; start -= 1, unit *= 10) {
@@ -15,7 +15,9 @@ export function integerOf(id: string): IntegerId | null {
   const digits = id.length - start;
   const isNegative = start > 0 && id.charCodeAt(start - 1) === MINUS;
   if (isNegative) start -= 1;
-  if (digits === 0 || digits > 20 || (start > 0 && id.charCodeAt(start - 1) !== COLON)) return null;
+  const isWhole =
+    start === 0 || (start === table.length + 1 && id.charCodeAt(start - 1) === COLON && id.startsWith(table));
+  if (digits === 0 || digits > 20 || !isWhole) return null;
   if (digits > 15) return BigInt(id.slice(start));
   return isNegative ? -value : value;
 }

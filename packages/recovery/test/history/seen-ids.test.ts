@@ -13,10 +13,12 @@ test.each([
   ['shop.outbox_2:42', 42],
   ['18446744073709551615', 18_446_744_073_709_551_615n],
   ['order-42', null],
+  ['order-7:1', null],
+  ['shop.outbox_2:order-7:1', null],
   ['0198c0de-0000-7000-8000-000000000001', null],
   ['', null],
 ])('the id %j is the integer %s', (id, integer) => {
-  expect(integerOf(id)).toBe(integer);
+  expect(integerOf(id, 'shop.outbox_2')).toBe(integer);
 });
 
 test('runs hold the same ids as a set, and join when the holes are filled', () => {
