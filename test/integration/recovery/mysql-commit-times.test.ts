@@ -1,4 +1,4 @@
-import type { OutboxEvent } from '@strandline/core';
+import type { Offset, OutboxEvent } from '@strandline/core';
 import { startMariadb, startReplica, withConnection } from '@strandline/servers';
 import { TestLog, waitUntil } from '@strandline/test-kit';
 import type { RowDataPacket } from 'mysql2/promise';
@@ -12,7 +12,7 @@ import {
 } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
-import { nextSecond, outboxDatabase, POSITION_KINDS } from '../shared/mysql-database.js';
+import { nextSecond, outboxDatabase, POSITION_KINDS, purgeAll } from '../shared/mysql-database.js';
 import { bothKinds, insert } from '../shared/mysql-follower.js';
 import { OwnMysqlServers } from '../shared/own-mysql-servers.js';
 import { BesideOwner, inspect } from './mysql-reader.js';
@@ -116,17 +116,25 @@ test('only a server that does not log such a commit warns of it', async () => {
   expect((await inspect(current.url)).timeWarning).toBeUndefined();
 });
 
-test('a replay from a time is incomplete on such a server, and one from a position is not', async () => {
+/** Defines one pipeline anew at each call. */
+function definer({ url }: { url: string }, handle: (event: OutboxEvent) => unknown): () => Pipeline {
+  const storage = new Map<string, Offset>();
+  return () =>
+    definePipeline({
+      name: 'times',
+      source: mysql({ url, outbox: { table: 'outbox', id: 'id', key: 'key' } }),
+      offsets: memoryOffsets({ storage }),
+      log: new TestLog(),
+      handle,
+    });
+}
+
+test('a replay or a move from a time is in doubt on such a server, and one from a position is not', async () => {
   await using old = await startMariadb({ version: '10.11' });
   await using db = await outboxDatabase('mariadb', old.url);
   const handled: OutboxEvent[] = [];
-  await using pipeline = definePipeline({
-    name: 'old',
-    source: mysql({ url: db.url, outbox: { table: 'outbox', id: 'id', key: 'key' } }),
-    offsets: memoryOffsets(),
-    log: new TestLog(),
-    handle: (event) => handled.push(event),
-  });
+  const define = definer(db, (event) => handled.push(event));
+  await using pipeline = define();
   await pipeline.start();
   await insert(db.pool, 'earlier');
   const time = await nextSecond(db);
@@ -139,6 +147,33 @@ test('a replay from a time is incomplete on such a server, and one from a positi
     omissions: [expect.stringContaining('choose a time before it began')],
   });
   expect(await replay({ position: handled[0]?.position ?? '' })).toMatchObject({ complete: true });
+  await pipeline.stop();
+  await using stopped = define();
+  const reviewed: (string | undefined)[] = [];
+  for (const target of [{ time }, { position: handled[0]?.position ?? '' }])
+    await stopped.offset.set(target, ({ timeWarning }) => reviewed.push(timeWarning));
+  expect(reviewed).toEqual([expect.stringContaining('choose a time before it began'), undefined]);
+});
+
+test('a move to a time is in doubt if a later XA transaction was prepared in a purged file', async () => {
+  const server = await own.fresh('mysql');
+  await using db = await outboxDatabase('mysql', server.url);
+  const define = definer(db, () => undefined);
+  await using first = define();
+  await first.start();
+  await first.stop();
+  await using pipeline = define();
+  const time = await withConnection(db.url, async (xa) => {
+    await xa.query("xa start 'x'");
+    await insert(xa, 'prepared');
+    await xa.query("xa end 'x'");
+    await xa.query("xa prepare 'x'");
+    await purgeAll(db);
+    const next = await nextSecond(db);
+    await xa.query("xa commit 'x'");
+    return next;
+  });
+  expect((await pipeline.offset.set({ time })).timeWarning).toContain('may lack');
 });
 
 describe.each(bothKinds)('with a history on %s', (kind) => {

@@ -109,6 +109,11 @@ const MOVES: readonly (readonly [OffsetMove, string, string])[] = [
     'orders: 0/20:0 → 0/20:0\nThe server has changed',
   ],
   [
+    { from: '0/20:0', to: '0/20:0', direction: 'none', bytes: 0, timeWarning: 'Events may be left out.' },
+    'to 0/20:0? Events may be left out.',
+    'orders: 0/20:0 → 0/20:0\nEvents may be left out.',
+  ],
+  [
     { from: 'snapshot:7', to: '0/30:0', direction: 'forward', bytes: null },
     'The unfinished snapshot or repair is given up.',
     'orders: snapshot:7 → 0/30:0\n',

@@ -13,7 +13,11 @@ import { checkTarget, requireTime, resolveTarget, TIME_EXAMPLES, type LogTarget 
 export interface LocatedPosition {
   readonly position: Position;
   readonly identity: SourceIdentity;
+  /** Set for the position of a time, if events that committed later may precede it. */
+  readonly timeWarning?: string | undefined;
 }
+
+const MAY_LACK = 'The log may lack events that committed after the given time, and those would be skipped.';
 
 export function inspect({ source, ...context }: OperationsContext): Promise<LogState> {
   return source.inspect(opening(context));
@@ -31,7 +35,7 @@ export async function locate(
   if (target === 'now') return { position: state.head, identity: state.identity };
   if (target === 'earliest') return { position: earliest(state), identity: state.identity };
   const found = await resolveTarget(target, context);
-  if ('time' in found) return atTime(found.time, context);
+  if ('time' in found) return atTime(found.time, state, context);
   const { position, identity = state.identity } = found;
   await mustBeReachable({ position, identity }, state, context);
   return { position, identity };
@@ -69,7 +73,7 @@ export async function mustBeReachable(
 }
 
 /** Before the first transaction that committed at the time or later. */
-async function atTime(text: string, context: OperationsContext): Promise<LocatedPosition> {
+async function atTime(text: string, state: LogState, context: OperationsContext): Promise<LocatedPosition> {
   const time = requireTime(text);
   if ('problem' in time)
     throw new PipelineError(
@@ -79,7 +83,8 @@ async function atTime(text: string, context: OperationsContext): Promise<Located
     );
   const reader = await context.source.reader({ ...opening(context), from: { time: time.instant } });
   await reader.close();
-  return { position: reader.start, identity: reader.identity };
+  const timeWarning = reader.mayLackEarlier === true ? MAY_LACK : state.timeWarning;
+  return { position: reader.start, identity: reader.identity, timeWarning };
 }
 
 function earliest({ earliest: position, head }: LogState): Position {

@@ -19,6 +19,8 @@ export interface OffsetMove {
   readonly givesUpDeadLetters?: true;
   /** Set if the server has changed, and no start has checked its log. Rows that it omits may be skipped too. */
   readonly isLogUnchecked?: true;
+  /** Says why a move to a time may skip events that committed after that time. */
+  readonly timeWarning?: string;
 }
 
 export function moveOf(read: Offset | null, to: OffsetChange | null, state: LogState | null): OffsetMove {

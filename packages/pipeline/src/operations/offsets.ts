@@ -151,12 +151,13 @@ export class OffsetOperations implements OffsetClient {
     await this.#mayReplace(options);
     const read = await this.#load();
     const state = await this.#trustedLog();
-    const { position, identity } = await stamped(await locate(target, state, this.#context), state);
+    const { timeWarning, ...located } = await locate(target, state, this.#context);
+    const { position, identity } = await stamped(located, state);
     // A partition may be at its earliest position already, with the dead letters of a lost store among its ranges.
     const isWhole = target === 'earliest' && this.#config.partitioned !== undefined;
     const settled = read === null || isWhole ? null : await withSettledAhead(this.#config, read);
     const completed = (await this.#stillHolds(settled)) ? completedAbove(settled, position, state) : [];
-    return this.#replace(read, { identity, watermark: position, completed }, state, review);
+    return this.#replace(read, { identity, watermark: position, completed }, state, review, timeWarning);
   }
 
   async reset(review?: Review, options?: ReplaceOptions): Promise<OffsetMove> {
@@ -239,6 +240,7 @@ export class OffsetOperations implements OffsetClient {
     by: OffsetChange | null,
     state: LogState | null,
     review: Review = () => undefined,
+    timeWarning?: string,
   ): Promise<OffsetMove> {
     const checked = by === null || state === null ? {} : await this.#checkLog(by.watermark, state);
     const isLost = await isStoreLost(this.#config);
@@ -247,6 +249,7 @@ export class OffsetOperations implements OffsetClient {
     const move = {
       ...moveOf(behind === null ? read : offset, by, state),
       ...checked,
+      ...(timeWarning !== undefined && { timeWarning }),
       ...(isLost && { givesUpDeadLetters: true as const }),
     };
     await review(move);

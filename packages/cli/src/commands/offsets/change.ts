@@ -46,6 +46,7 @@ function effect(move: OffsetMove, pipeline: string): string {
     ...(move.givesUpDeadLetters === true ? [LOST_STORE] : []),
     ...(move.isLogUnchecked === true ? [OMITTED] : []),
   ].map((loss) => pasteable(loss, pipeline).remedy);
+  if (move.timeWarning !== undefined) losses.push(move.timeWarning);
   const inLog = move.direction === 'none' && losses.length > 0 ? [] : [effectInLog(move, pipeline)];
   return [...inLog, ...losses].join(' ');
 }
