@@ -10,6 +10,7 @@ import {
 import { definePipeline, memoryOffsets, mysql, type Source } from 'strandline';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { bothKinds } from '../shared/mysql-follower.js';
+import { TenantStage } from '../shared/tenant-stage.js';
 
 const COLUMNS = '(id int primary key, k varchar(9), payload varchar(9) character set latin1)';
 const TO_UTF8 = 'alter table outbox modify payload varchar(9) character set utf8mb4';
@@ -73,6 +74,26 @@ describe.each(bothKinds)('DDL on %s', (kind) => {
       'insert into ghost select * from outbox',
       'rename table outbox to retired, ghost to outbox',
     ]);
+  });
+
+  test('that drops one of several tables before the start snapshot has read it stops the pipeline', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    await stage.insert('a:1');
+    const pending = [`drop table ${stage.table('a')}`];
+    const store = stage.shared.offsets;
+    const offsets = offsetsWith(store, {
+      claim: async (...args) => {
+        await stage.sql(...pending.splice(0));
+        return store.claim(...args);
+      },
+    });
+    await stage.start({ start: 'snapshot' }, { offsets });
+    await stage.insert('b:1');
+    await expect(stage.untilHandled('b:1')).rejects.toMatchObject({ code: 'PIPELINE_LOG_DOUBT' });
+    await stage.define({ start: 'snapshot' }).verify({ accept: true });
+    await stage.start({ start: 'snapshot' });
+    await stage.untilHandled('b:1');
   });
 
   test('between two reads of a repair or replay leaves the values intact', async () => {

@@ -3,6 +3,7 @@ import { quoteTable, type MysqlClient } from '@strandline/sql';
 import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { isDropped } from '../catalog/outboxes.js';
 import { checkUnchanged, type MappedTable } from '../catalog/table.js';
+import { MysqlSourceError } from '../config/errors.js';
 import { withSession } from '../connection/connection.js';
 import { LongQueries } from '../connection/long-queries.js';
 import { formatPosition, type LogPosition } from '../position/position.js';
@@ -39,7 +40,7 @@ export class SnapshotPhase {
   /** Yields the remaining rows, then the position at which the log continues. */
   async *read(): AsyncGenerator<SourceBatch> {
     const { live, sql, tables, offset, from, streamed, checkOrder } = this.#request;
-    const { config, connector, log } = live;
+    const { config, connector } = live;
     const queries = new LongQueries(connector, sql, config.silenceTimeout);
     const shared = {
       queries,
@@ -59,7 +60,13 @@ export class SnapshotPhase {
           readers.push(new SnapshotReader({ ...table, ...shared, orderColumns: table.order }));
         } catch (error) {
           if (table.table === live.table || !isDropped(error)) throw error;
-          log.warn({ table: table.table.label }, 'an outbox table was dropped before the snapshot read it');
+          // The next session finds the drop in the log: see `doubtDroppedTables`.
+          throw new MysqlSourceError(
+            'MYSQL_TABLE_CHANGED',
+            `The table ${table.table.label} was dropped before the start snapshot read it.`,
+            'Reconnecting to check the log.',
+            { cause: error, transient: true },
+          );
         }
       }
       await checkOrder?.(readers.map((reader) => reader.table(sql)));

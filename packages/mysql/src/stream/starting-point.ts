@@ -41,6 +41,7 @@ import type { LiveLogOptions } from '../protocol/live-log-options.js';
 import { checkColumns } from '../protocol/row-mapper.js';
 import { checkSnapshotFilter } from '../snapshot/check-filter.js';
 import { checkTablesVisible } from '../snapshot/check-visible.js';
+import { doubtDroppedTables } from '../snapshot/dropped-tables.js';
 import { insertedBetween } from '../snapshot/inserted-between.js';
 import { SnapshotPhase, type OrderedTable } from '../snapshot/snapshot-phase.js';
 import { snapshotOrder } from '../snapshot/snapshot-reader.js';
@@ -282,6 +283,7 @@ async function resumeSnapshot(
   if (from === null && saved.watermark === SNAPSHOT_START) return firstSnapshot(live, identity, open);
   if (from === null) throw originMissing(saved.watermark);
   const { facts, start } = await withSession(live.connector, (sql) => checkBeforeDump(live, sql, from));
+  await doubtDroppedTables({ ...live, facts }, start, saved.watermark, open.signal);
   return withSnapshot(live, open, async (sessions, tables) => {
     endDryRun(open);
     const now = await openSnapshot(
@@ -291,7 +293,9 @@ async function resumeSnapshot(
       live.log,
       open.signal,
     );
-    const streamed = await insertedBetween({ ...live, facts, resumes: from }, start, now, open.signal);
+    // The stream meets the same doubts after the snapshot, when the table can be compared.
+    const ahead = { ...live, facts, resumes: from, onDoubt: (): void => undefined };
+    const streamed = await insertedBetween(ahead, start, now, open.signal);
     const extra = snapshotIdentity(from);
     const claimed = await open.claim({ identity: { ...identity, ...extra }, watermark: saved.watermark });
     // With several tables, a completed range would never end if its last table had been dropped.

@@ -46,7 +46,7 @@ export function rowValues({ idPrefix }: OutboxTable, position: Position): OrderV
  * The tables that a start snapshot has not finished, each with the position after which to read it. The table of
  * `outbox` comes first. The others are sorted by name, so creating or dropping a table does not reorder them.
  */
-export function unreadTables<Table extends { readonly outbox: OutboxTable }>(
+export function unreadTables<Table extends { readonly outbox: Pick<OutboxTable, 'idPrefix'> }>(
   tables: readonly Table[],
   after: Position,
 ): (Table & { readonly after: Position })[] {
