@@ -120,6 +120,26 @@ describe('a statement in the log', () => {
 });
 
 it.each([
+  ['rename table outbox to old, ghost to outbox', 'doubts'],
+  ['alter table ghost rename to outbox', 'doubts'],
+  ['rename table outbox to b;; rename table b to c, c to outbox', 'passes'],
+  ['create table b like outbox;; alter table b add n int;; rename table outbox to c, b to outbox', 'passes'],
+  ['create table if not exists b like outbox;; rename table b to outbox', 'doubts'],
+  ['create table b select * from c;; rename table b to outbox', 'doubts'],
+  ['create table b like outbox;; update c set n = 1;; rename table b to outbox', 'doubts'],
+  ['create table b like outbox;; alter table b import tablespace;; rename table b to outbox', 'doubts'],
+  [
+    'create table b like outbox;; alter table c exchange partition p with table b;; rename table b to outbox',
+    'doubts',
+  ],
+  ['create table b like outbox;; rename table b to d, c to b, b to outbox', 'doubts'],
+  ['create table b like outbox;; drop table b;; rename table c to b, b to outbox', 'doubts'],
+  ['create table unlogged.b like outbox;; rename table unlogged.b to outbox', 'doubts'],
+])('%s %s', (statements, verdict) => {
+  expect(track(statements).verdict).toBe(verdict);
+});
+
+it.each([
   ['rename /* gh-ost */ table outbox to b, ghost to outbox', false],
   ['rename table outbox to b;; create table outbox like b', false],
   ['rename table outbox wait 1 to old.a;; alter table old.a add n int, rename as shop.b', true],

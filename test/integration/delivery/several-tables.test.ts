@@ -15,6 +15,17 @@ async function acceptSnapshot(stage: TenantStage, options: Partial<PipelineOptio
 describe.each(databaseKinds)('several tables on %s', (kind) => {
   const prefix = kind === 'postgres' ? 'PG' : 'MYSQL';
 
+  /** Only a binlog shows that a table was renamed or dropped. */
+  async function acceptDoubt(define: () => Pipeline, problem: string): Promise<void> {
+    if (kind === 'postgres') return;
+    const pipeline = define();
+    await expect(pipeline.start().then(() => pipeline.finished)).rejects.toMatchObject({
+      code: 'PIPELINE_LOG_DOUBT',
+      message: expect.stringContaining(problem) as string,
+    });
+    await define().verify({ accept: true });
+  }
+
   test('a pattern keeps commit order, picks up new tenants and outlives dropped ones', async () => {
     await using stage = await TenantStage.create(kind);
     await stage.addTenants('a', 'b');
@@ -155,6 +166,7 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await (await stage.start()).stop();
     await run([stage.table('b')], '2', 'b:2');
     await stage.sql(`alter table ${stage.table('b')} rename to ${kind === 'postgres' ? 'events' : renamed}`);
+    await acceptDoubt(() => stage.define({ outboxes: { table: renamed, ...MAPPING } }), 'was renamed');
     await run([renamed], '3', 'b.events:3');
     expect(new Set(stage.ids)).toEqual(new Set(['a:1', 'b:1', 'b:2', 'b.events:3']));
   });
@@ -173,9 +185,12 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     const first = await stage.start({ start: 'snapshot' }, { handle, retry: { attempts: 1_000 } });
     await stage.until('the snapshot is stuck', () => isStuck);
     await first.stop();
-    await stage.dropTenant('b');
+    // Neither a table that has been read nor a later one takes any rows with it.
+    await stage.addTenants('e');
+    for (const tenant of ['e', 'a', 'b']) await stage.dropTenant(tenant);
     await stage.addTenants('d');
     await stage.insert('d:1', 'c:2');
+    await acceptDoubt(() => stage.define({ start: 'snapshot' }), `read ${stage.database.name}_b,`);
     await stage.start({ start: 'snapshot' });
     await stage.untilHandled('c:2');
     expect(stage.ids).toEqual(['a:1', 'a:2', 'b:1', 'c:1', 'd:1', 'c:2']);

@@ -241,6 +241,37 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     expect(app.ids.slice(-2)).toEqual([1, 4]);
   });
 
+  test('a table that is swapped in with further rows stops it', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    await app.deliver(1);
+    await app.sql(
+      'create table ghost like outbox',
+      'insert into ghost select * from outbox',
+      row(2, 'ghost'),
+    );
+    await app.sql('rename table outbox to retired, ghost to outbox', row(3));
+    await app.start();
+    await app.repair(await app.failure('PIPELINE_LOG_DOUBT'));
+    await app.delivered(1, 2, 3);
+  });
+
+  test('without a history, a table may be swapped in only if it is new and empty', async () => {
+    await using app = await InitProject.create(await stock(kind));
+    app.hasHistory = false;
+    const swap = ['rename table outbox to retired, ghost to outbox', 'drop table retired'];
+    await app.start();
+    await app.sql('create table ghost like outbox', row(1), ...swap, row(2));
+    await app.delivered(1, 2);
+    await app.sql(
+      'create table ghost like outbox',
+      'insert into ghost select * from outbox',
+      ...swap,
+      row(3),
+    );
+    await app.accept(await app.failure('PIPELINE_LOG_DOUBT'));
+    await app.delivered(1, 2, 3);
+  });
+
   test('with minimal metadata, a change of columns needs a restart, or a repair if rows were unread', async () => {
     await using app = await InitProject.create(await stock(kind));
     await app.sql('set global binlog_row_metadata = MINIMAL');
@@ -699,6 +730,29 @@ describe('transactions that leave no trace in the GTIDs', () => {
     await app.sql('set sql_log_bin = 0', row(3), `set global gtid_slave_pos = '${String(end?.['gtid'])}'`);
     await stopsUntilRepaired(app, 3);
   }, 120_000);
+
+  test('so does one that it applied without logging, if it logged later ones before its promotion', async () => {
+    await using primary = await startMariadb({ origin: 'local' });
+    await using topology = await Topology.start(primary);
+    const { app, replica } = topology;
+    await app.deliver(1);
+    await replica.catchUp();
+    app.server = replica;
+    await app.deliver(2);
+    await replica.catchUp();
+    await app.sqlOn(replica, 'stop replica');
+    await app.insert(3);
+    const [end] = await app.sql('select @@gtid_binlog_pos as gtid');
+    const applied = `set global gtid_slave_pos = '${String(end?.['gtid'])}'`;
+    await app.sqlOn(replica, 'set sql_log_bin = 0', row(3), applied, 'start replica');
+    await app.insert(4);
+    await replica.catchUp();
+    await topology.cut();
+    await topology.failOver();
+    await app.start();
+    await app.repair(await app.failure('PIPELINE_LOG_DOUBT'));
+    await app.delivered(1, 2, 3, 4);
+  }, 120_000);
 });
 
 describe('the periodic check', () => {
@@ -719,7 +773,7 @@ describe('the periodic check', () => {
     await app.delivered(1, 9);
   });
 
-  test('notices an older view that was swapped in', async () => {
+  test('notices an older view that was swapped in without logging', async () => {
     await using app = await InitProject.create(await stock('mariadb'));
     await app.sql(
       'create table other like outbox',
@@ -727,7 +781,8 @@ describe('the periodic check', () => {
       `grant select on other to ${app.name}`,
     );
     await app.start();
-    await app.sql('rename table outbox to retired, front to outbox', row(1));
+    await app.sql('set sql_log_bin = 0', 'rename table outbox to retired, front to outbox');
+    await app.insert(1);
     const error = await app.failure('MYSQL_TABLE_MISSING');
     app.options.outbox = { table: 'other', id: 'id', key: 'k' };
     await app.follow(error, 'set');

@@ -57,3 +57,6 @@ export function afterLostOffset(pipeline: string): Remedy {
 export function completeUpTo(position = ''): string {
   return position === '' ? '' : ` The last position known to be complete is '${position}'.`;
 }
+
+/** For a doubt that a comparison with the table has not settled. */
+export const REPAIR_ROWS = advise`If the pipeline has a history, run ${strandline('verify', '--repair')} to deliver any rows that are missing.`;

@@ -1,9 +1,10 @@
-import { advise, strandline, type LogDoubt } from '@strandline/core';
+import type { LogDoubt } from '@strandline/core';
 import type { MysqlClient } from '@strandline/sql';
 import { readExecutedBefore, readGtidVariable } from '../catalog/binlog.js';
 import type { LogFiles } from '../catalog/log-files.js';
 import { HIDDEN_CHANNELS } from '../catalog/replication.js';
 import type { ServerFacts } from '../catalog/server.js';
+import { REPAIR_ROWS } from '../config/remedies.js';
 import { parseDomains, parseExecuted } from '../position/gtids.js';
 import { pointAfter, type LogPosition } from '../position/position.js';
 import { startsAnonymous } from './gtid-mode.js';
@@ -22,8 +23,6 @@ interface Subject {
 
 /** The name of the doubt of `unreadFiles`. */
 export const UNREAD_FILES = 'unread files';
-
-const REPAIR = advise`If the pipeline has a history, run ${strandline('verify', '--repair')} to deliver any rows that are missing.`;
 
 /**
  * A file from a time with gtid_mode = OFF adds no GTID, and MariaDB can delete a domain once its files are purged. Such files look like
@@ -47,7 +46,7 @@ export async function unreadFiles(subject: Subject): Promise<LogDoubt[]> {
       name: UNREAD_FILES,
       occurrence: `${facts.server} ${oldest} ${at.file} ${executed}`,
       problem: `Binlog files that follow the position cannot be read, and may have had transactions ${cause}.`,
-      remedy: REPAIR,
+      remedy: REPAIR_ROWS,
     },
   ];
 }
@@ -71,7 +70,7 @@ async function passesFiles({ sql, facts, files: { names } }: Subject, executed: 
 
 /**
  * The transactions after the position that a MariaDB server has applied or skipped, and not logged. `DomainSequences` finds them only
- * on a replica, and at the next transaction of their domain, which may never come while other domains go on.
+ * at the next replicated transaction of their domain, which may never come while other domains go on.
  */
 export async function unloggedDomains(
   { sql, facts, position }: Subject,
@@ -97,7 +96,7 @@ export async function unloggedDomains(
   if (unlogged.length === 0) return [];
   const gtids = unlogged.map(({ text }) => text).join();
   const problem = `This server has replicated transactions up to ${gtids} without logging them, and they may have inserted outbox rows.`;
-  if (!isReplica) return [{ name: 'unlogged transactions', occurrence: gtids, problem, remedy: REPAIR }];
+  if (!isReplica) return [{ name: 'unlogged transactions', occurrence: gtids, problem, remedy: REPAIR_ROWS }];
   // A replica's table lacks the rows that it has skipped, so it proves nothing. A filter is accepted as in the dump.
   const name = `skipped transactions of ${facts.server} ${filters === '' ? gtids : filters}`;
   return [{ name, problem, remedy: 'Connect the pipeline to the primary.' }];

@@ -13,12 +13,17 @@ type SequenceStep = 'follows' | 'skips' | 'broken';
 export class DomainSequences {
   readonly #start: ReadonlyMap<string, DomainGtid>;
   readonly #changedServer: boolean;
+  readonly #own: string | null;
   /** The highest number of each domain so far, including a replica's own transactions. */
   readonly #highest = new Map<string, bigint>();
   readonly #continued = new Set<string>();
 
-  /** @param changedServer the start position was taken in another server's log */
-  constructor(executed: string, changedServer: boolean) {
+  /**
+   * @param changedServer the start position was taken in another server's log
+   * @param own the id of a server whose own transactions may skip numbers
+   */
+  constructor(executed: string, changedServer: boolean, own: string | null = null) {
+    this.#own = own;
     this.#start = new Map(parseDomains(executed).map((gtid) => [gtid.domain, gtid]));
     this.#changedServer = changedServer;
     for (const { domain, sequence } of this.#start.values()) this.#raise(domain, sequence);
@@ -42,7 +47,7 @@ export class DomainSequences {
     if (this.#changedServer && (repeats || (skips && !this.#continued.has(domain)))) return 'broken';
     this.#continued.add(domain);
     this.#raise(domain, sequence);
-    return skips ? 'skips' : 'follows';
+    return skips && gtid.split('-')[1] !== this.#own ? 'skips' : 'follows';
   }
 
   #raise(domain: string, sequence: bigint): void {

@@ -16,6 +16,8 @@ export interface LiveLogOptions extends SourceTables {
   /** The position that `start` continues. */
   readonly resumes?: LogPosition;
   readonly isReplica?: boolean;
+  /** MariaDB's gtid_slave_pos: the last transactions that the server has replicated. */
+  readonly applied?: string;
   /** See `Coverage`. */
   readonly filters?: string;
   /**

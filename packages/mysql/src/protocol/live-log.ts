@@ -7,6 +7,7 @@ import type { TableMapEvent } from './binlog-events.js';
 import { DeclaredTypes } from './declared-types.js';
 import { DomainSequences } from './domain-sequences.js';
 import { SourceTracker } from './source-tracker.js';
+import { REPAIR_ROWS } from '../config/remedies.js';
 import { PositionOrder } from '../position/position-order.js';
 import { parseExecuted } from '../position/gtids.js';
 import { changed, changesLayout } from './layout-scan.js';
@@ -32,6 +33,8 @@ interface Dump {
 export class LiveLog {
   readonly #options: LiveLogOptions;
   readonly #sequences: DomainSequences | null;
+  /** Set if the position is in the log of a MariaDB server that no longer replicates. See `LiveLogOptions.applied`. */
+  readonly #promotedAt: string;
   #dump: Dump | null = null;
   #paused = false;
   readonly #session: MysqlClient;
@@ -50,9 +53,11 @@ export class LiveLog {
     this.#declared = facts.flavour === 'mariadb' ? new DeclaredTypes(options, this.#closing.signal) : null;
     this.#mappers = new TableMappers(options, this.#declared);
     const changedServer = resumes !== undefined && resumes.server !== facts.server;
+    const checksAll = changedServer || options.isReplica === true;
+    this.#promotedAt = checksAll ? '' : (options.applied ?? '');
     this.#sequences =
-      facts.flavour === 'mariadb' && (changedServer || options.isReplica === true)
-        ? new DomainSequences(start.executed, changedServer)
+      facts.flavour === 'mariadb' && (checksAll || this.#promotedAt !== '')
+        ? new DomainSequences(start.executed, changedServer, checksAll ? null : facts.serverId)
         : null;
   }
 
@@ -92,7 +97,7 @@ export class LiveLog {
       executed: facts.gtids ? start.executed : null,
       file: start.at.file,
       offset: start.at.offset,
-      wants: (schema, name) => outbox.isOutbox({ schema, name }),
+      wants: (schema, name) => outbox.mapped({ schema, name }),
       heartbeat: Math.min(config.silenceTimeout / 3, 10_000),
       silenceTimeout: config.silenceTimeout,
     });
@@ -111,10 +116,15 @@ export class LiveLog {
         skipped: (position, { file, offset }) => {
           onDoubt({
             name: `skipped transactions of ${facts.server} ${filters}`,
+            // A promoted server's table has all the rows that still exist, so one comparison settles its time as a replica.
+            ...(this.#promotedAt !== '' && { occurrence: this.#promotedAt }),
             // A filter leaves out transactions for as long as it is set. Without one, each is a decision of its own.
-            order: filters === '' ? file.padStart(255) + String(offset).padStart(20) : undefined,
+            order:
+              filters + this.#promotedAt === ''
+                ? file.padStart(255) + String(offset).padStart(20)
+                : undefined,
             problem: `This server filters or skips replicated transactions, as after ${position}, and they may have inserted outbox rows.`,
-            remedy: 'Connect the pipeline to the primary.',
+            remedy: this.#promotedAt === '' ? 'Connect the pipeline to the primary.' : REPAIR_ROWS,
           });
         },
         rollbacks,

@@ -1,4 +1,5 @@
 import { advise, strandline, type LogDoubt, type OnDoubt } from '@strandline/core';
+import { tableLabel } from '@strandline/source-kit';
 import type { MatchedTables } from '../catalog/outboxes.js';
 import { mentionsAny } from '../catalog/outbox-writers.js';
 import { PRUNED_PREFIX } from '../catalog/own-database.js';
@@ -41,6 +42,8 @@ export class OutboxTracker {
   #renamedTo: QualifiedName | null = null;
   /** A view has the configured name. */
   #behindView = false;
+  /** The table that was created last, until anything may have written to it. */
+  #empty: QualifiedName | null = null;
 
   constructor(table: Outbox, flavour: Flavour, warn: Warn) {
     this.#table = table;
@@ -56,20 +59,20 @@ export class OutboxTracker {
     return this.#isConfigured(name) || this.#isRenamed(name);
   }
 
+  /** The log has changes of this table's rows. */
+  written(name: QualifiedName): void {
+    if (this.#isEmpty(name)) this.#empty = null;
+  }
+
   /** Returns the gap that the statement may leave in the stream, if any. */
   apply(statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
     const wasRenamed = this.renamed;
     let gap: Gap | null = null;
     for (const effect of effectsOf(statement.query, statement.schema)) {
       this.#table.writers.learn(effect, statement.query);
+      const problem = this.#bringsRows(effect, statement);
+      if (problem !== null) onDoubt(attached(problem, statement));
       this.#follow(effect);
-      // Pruning exchanges a partition with an empty table of its own.
-      if (
-        effect.kind === 'attach' &&
-        this.isOutbox(effect.target) &&
-        !statement.query.includes(PRUNED_PREFIX)
-      )
-        onDoubt(attached(effect.target, statement));
       if (effect.kind === 'write') gap ??= this.#checkWrite(effect, statement, onDoubt);
       if (effect.kind === 'define' && effect.program === 'view')
         gap ??= this.#checkView(effect.target, statement);
@@ -82,12 +85,27 @@ export class OutboxTracker {
     return gap;
   }
 
+  /** Says how the effect may have put rows into the outbox that the log does not have as its inserts. */
+  #bringsRows(effect: Effect, { query }: LoggedStatement): string | null {
+    // Pruning exchanges a partition with an empty table of its own.
+    if (effect.kind === 'attach' && this.isOutbox(effect.target) && !query.includes(PRUNED_PREFIX))
+      return `A partition or tablespace of ${tableLabel(effect.target)} was replaced`;
+    if (effect.kind !== 'rename' || !this.#isConfigured(effect.to) || this.isOutbox(effect.target))
+      return null;
+    // A binlog filter may have left out the writes to another database.
+    if (this.#isEmpty(effect.target) && effect.target.schema === effect.to.schema) return null;
+    return `The table ${tableLabel(effect.target)} was renamed to ${tableLabel(effect.to)}`;
+  }
+
   #follow(effect: Effect): void {
+    if (effect.kind !== 'alter' && effect.kind !== 'rename') this.#empty = null;
     switch (effect.kind) {
       case 'rename':
+        if (this.#isEmpty(effect.target)) this.#empty = null;
         this.#rename(effect.target, effect.to);
         return;
       case 'create':
+        if (!effect.ifMissing) this.#empty = effect.target;
         if (this.#table.matched?.has(effect.target) === true) this.#table.writers.alias(effect.target);
         if (this.#isConfigured(effect.target) && !this.#behindView) this.#renamedTo = null;
         return;
@@ -106,11 +124,10 @@ export class OutboxTracker {
   }
 
   #reportRename(from: QualifiedName, to: QualifiedName): void {
-    if (this.#isConfigured(from) === this.#isConfigured(to)) return;
-    const effect = this.#isConfigured(to)
-      ? 'Its earlier rows are not events'
-      : 'Its later rows are not events, because that name does not match outboxes';
-    this.#warn(`The table ${from.schema}.${from.name} was renamed to ${to.schema}.${to.name}. ${effect}.`);
+    if (this.#isConfigured(from) && !this.#isConfigured(to))
+      this.#warn(
+        `The table ${tableLabel(from)} was renamed to ${tableLabel(to)}. Its later rows are not events, because that name does not match outboxes.`,
+      );
   }
 
   #checkView(view: QualifiedName, { query, schema }: LoggedStatement): Gap | null {
@@ -185,16 +202,20 @@ export class OutboxTracker {
     return this.#table.matched?.has(name) ?? sameName(name, this.#table, this.#table.ignoresCase);
   }
 
+  #isEmpty(name: QualifiedName): boolean {
+    return this.#empty !== null && sameName(name, this.#empty, this.#table.ignoresCase);
+  }
+
   #isRenamed(name: QualifiedName): boolean {
     return this.#renamedTo !== null && sameName(name, this.#renamedTo, this.#table.ignoresCase);
   }
 }
 
-function attached({ schema, name }: QualifiedName, { place }: LoggedStatement): LogDoubt {
+function attached(change: string, { place }: LoggedStatement): LogDoubt {
   return {
     name: `rows attached at ${place}`,
     occurrence: place,
-    problem: `A partition or tablespace of ${schema}.${name} was replaced, and the log lacks any rows that came with it.`,
+    problem: `${change}, and the log lacks any rows that came with it.`,
     remedy: advise`If they are events, and the pipeline has a history, run ${strandline('verify', '--repair')} to deliver them.`,
   };
 }

@@ -49,6 +49,13 @@ export class SourceTracker {
     return this.#single?.isOutbox(name) === true || this.#several?.isOutbox(name) === true;
   }
 
+  /** Must see the table of every table map. Returns whether its rows are needed. */
+  mapped(name: QualifiedName): boolean {
+    this.#single?.written(name);
+    this.#several?.written(name);
+    return this.isOutbox(name);
+  }
+
   /** Returns the gap that the statement may leave in the stream, if any. Throws if reading must stop at a dropped outbox. */
   apply(statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
     if (this.#drops?.apply(statement.query, statement.schema) === true) {

@@ -1,4 +1,5 @@
 import type { MysqlClient } from '@strandline/sql';
+import { readGtidVariable } from '../catalog/binlog.js';
 import { readFacts } from '../catalog/server.js';
 import { tablesOf } from '../catalog/source-tables.js';
 import { checkContinuity, reportFindings, type Continuity } from '../continuity/continuity.js';
@@ -49,7 +50,8 @@ async function startDump(
 ): Promise<ConnectedLog> {
   const continuity = await checkBeforeDump(live, sql, from);
   const { facts, start, isReplica, filters } = continuity;
-  const options = { ...live, facts, start, isReplica, filters, resumes: from };
+  const applied = facts.flavour === 'mariadb' ? await readGtidVariable(sql, 'gtid_slave_pos') : '';
+  const options = { ...live, facts, start, isReplica, filters, applied, resumes: from };
   const known = former?.continuity.facts.server === facts.server ? former.layouts : null;
   const [single] = live.config.metadata === 'minimal' ? tablesOf(live, live.config) : [];
   const layouts =
