@@ -25,6 +25,7 @@ describe.each(databaseKinds)('on %s', (kind) => {
       outbox: { table: 'outbox', ...MAPPING },
       outboxes: { table: `${kind === 'postgres' ? 'public' : database.name}.t*`, ...MAPPING },
     });
+    paths.acceptsSwaps = true;
     for (const table of tables) await table.create();
     await paths.begin();
     const written: string[][] = [];

@@ -1,4 +1,4 @@
-import type { Offset, OutboxEvent, Source } from '@strandline/core';
+import type { Offset, OpenRequest, OutboxEvent, Source } from '@strandline/core';
 import { offsetName, TestLog, waitUntil, type DatabaseKind } from '@strandline/test-kit';
 import {
   definePipeline,
@@ -21,6 +21,8 @@ interface Database {
 /** The ways in which a row reaches a handler. Call `begin`, write rows, and then read them by each path. */
 export class Paths implements AsyncDisposable {
   readonly log = new TestLog();
+  /** A comparison cannot settle the doubt about a table that was swapped in, if its ids have got another text. */
+  acceptsSwaps = false;
   readonly #kind: DatabaseKind;
   readonly #database: Database;
   readonly #mapping: Mapping;
@@ -145,8 +147,19 @@ export class Paths implements AsyncDisposable {
   #source(name: string): Source {
     const start = name === 'snapshot' ? 'snapshot' : 'now';
     const options = { url: this.#database.url, start, ...this.#mapping } as const;
-    return this.#kind === 'postgres' ? postgres(options) : mysql({ ...options, foldKeys: false });
+    if (this.#kind === 'postgres') return postgres(options);
+    const source = mysql({ ...options, foldKeys: false });
+    return this.acceptsSwaps ? { ...source, open: (request) => source.open(withoutSwaps(request)) } : source;
   }
+}
+
+function withoutSwaps(request: OpenRequest): OpenRequest {
+  return {
+    ...request,
+    onDoubt: (doubt) => {
+      if (!doubt.problem.includes('was renamed to')) request.onDoubt?.(doubt);
+    },
+  };
 }
 
 /** The id without the table's name, the key, the payload's text, and how the payload is decoded. */
