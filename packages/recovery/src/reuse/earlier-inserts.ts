@@ -14,6 +14,7 @@ import {
 } from '@strandline/core';
 import {
   decodePosition,
+  isErasedKey,
   isLogPosition,
   isSameServer,
   type Compare,
@@ -84,8 +85,8 @@ export async function earlierInserts(
   for (const event of events) {
     const { id, table } = event;
     const { entries = [], expiredChecksum, expiredStamp: stamp, spans } = recorded.get(id) ?? {};
-    const counts = (entry: Pick<RecordedEntry, 'table' | 'filtered'>): boolean =>
-      entry.filtered !== true && (entry.table ?? table) === table;
+    const counts = (entry: Pick<RecordedEntry, 'table' | 'filtered' | 'key'>): boolean =>
+      mayHaveUsedKey(entry) && (entry.table ?? table) === table;
     const own = [
       ...(await Promise.all(entries.filter(counts).map((entry) => recordedInsert(records, entry, event)))),
       ...(unwritten.get(id) ?? [])
@@ -105,16 +106,11 @@ export async function earlierInserts(
     const isForgotten =
       !hasEvent(recorded.get(id)) && forgotten?.runs.has(integerOf(id, table) ?? NaN) === true;
     const isRemembered = (expiredChecksum ?? null) !== null || (spans?.length === 0 && !isForgotten);
-    // Of an undeliverable row, `kept` also has the type.
-    const isKept = kept.some(
-      (one) =>
-        one.stamp?.committedAt === time ||
-        (one.checksum === UNDELIVERABLE_CHECKSUM && one.checksum === expiredChecksum),
-    );
     const plan = planNoteOf(event, records.notes);
     // The type by which the repair has told its row from an undeliverable one may have expired since.
     const isGone = expiredChecksum === UNDELIVERABLE_CHECKSUM && plan?.hasChanged === true;
-    if (isRemembered && !isKept)
+    // `kept` has every insert of its id, and knows more of them than an expired record.
+    if (isRemembered && kept.length === 0)
       inserts.unshift({
         ...insertBefore(time),
         stamp,
@@ -148,7 +144,12 @@ export async function earlierInserts(
 function hasEvent(recorded: RecordedId | undefined): boolean {
   const { spans, pending, entries = [], expiredChecksum = null } = recorded ?? {};
   const isRemembered = expiredChecksum !== null || (spans?.length === 0 && pending === false);
-  return isRemembered || entries.some(({ filtered }) => filtered !== true);
+  return isRemembered || entries.some(mayHaveUsedKey);
+}
+
+/** An erased event that is read again is recorded as filtered, and its first entry may have been lost. */
+function mayHaveUsedKey({ filtered, key }: Pick<RecordedEntry, 'filtered' | 'key'>): boolean {
+  return filtered !== true || isErasedKey(key);
 }
 
 /**

@@ -143,9 +143,9 @@ test('an unattended repair also needs an order, deliverable rows, a lost log and
 test.each<[string, string | undefined, readonly Act[]]>([
   ['continues the offset', undefined, [...RUNS, commits('ab')]],
   ['omits a row', 'omits row 9', [...RUNS, bypassesLog('a', 9)]],
-  ['omits a row with an old id', 'omits row 2', [...RUNS, bypassesLog('a', 2)]],
-  ['omits one with an expired id', 'omits row 2', [...EXPIRED, bypassesLog('a', 2)]],
-  ['omits one that differs only in its payload', 'omits row 2', [...RUNS, updatesRow(2)]],
+  ['omits a row with an old id', 'row 2 differs from its record', [...RUNS, bypassesLog('a', 2)]],
+  ['omits one with an expired id', 'row 2 differs from its record', [...EXPIRED, bypassesLog('a', 2)]],
+  ['omits one that differs only in its payload', 'row 2 differs from its record', [...RUNS, updatesRow(2)]],
   ['has a delivered event after the offset', 'row 2 is not where', [...RUNS, logs('b', 2)]],
   ['has its id with another key', undefined, [...RUNS, logs('c', 2)]],
   ['has its id with another payload', undefined, [...RUNS, logs('b', 2, { payloadText: '1' })]],

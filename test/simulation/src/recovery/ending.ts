@@ -100,7 +100,7 @@ function replayAll(world: World, option: ReplayCommand['option']): Promise<Outco
 
 /** @param mayLackEvents excuses a refusal or an incomplete result, and no other failure */
 function judge(
-  { oracle, wasWarnedOfOrder }: World,
+  { oracle, wasWarnedOfOrder, wereTextsRestored }: World,
   rule: string,
   outcome: Outcome<ReplaySummary>,
   mayLackEvents: () => boolean,
@@ -108,6 +108,9 @@ function judge(
   const doubtsOrder = JSON.stringify(outcome).includes('A repair may have delivered rows after newer events');
   const isExcused = (): boolean =>
     mayLackEvents() || exempt('confirmedRepair', wasWarnedOfOrder && doubtsOrder);
+  // A skipped dead letter keeps the text that its row had while it was reformatted, so the row no longer passes for it.
+  const hasFailed = outcome.kind === 'failed' && outcome.code === 'REPLAY_FAILED';
+  if (exempt('unacceptedReformat', hasFailed && wereTextsRestored)) return;
   if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && isExcused()))
     oracle.broken(rule, `${outcome.code}: ${outcome.message}`);
   if (outcome.kind === 'done' && !outcome.value.complete && !isExcused())

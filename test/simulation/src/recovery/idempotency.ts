@@ -56,7 +56,7 @@ export class IdempotencyKeys {
     const { oracle, rows } = this.#world;
     if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
       // The answer that the ids have started over also covers those without a record.
-      if (!this.#mayLookNew(row) && !exempt('unrecordedId', this.#hasStopped && this.#world.wasHistoryOff))
+      if (!this.#mayLookNew(row) && !exempt('unrecordedId', this.#hasStopped && this.#mayLackRecords))
         oracle.broken('a key changes although no id is reused', `${nameOf(row)} has ${key}`);
     const uses = this.#uses.get(key) ?? [];
     this.#uses.set(key, uses);
@@ -98,8 +98,7 @@ export class IdempotencyKeys {
       return use !== undefined && this.#isRecorded(use);
     };
     // A late commit with a very low id cannot be told from a counter that has started over.
-    const isFarBelow =
-      ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#world.wasHistoryOff;
+    const isFarBelow = ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#mayLackRecords;
     this.#hasStopped = true;
     if (exempt('unrecordedId', isFarBelow)) return;
     if (ofId.length < 2 || ofId.every(isSettledOn))
@@ -118,6 +117,11 @@ export class IdempotencyKeys {
   /** Only a replay has had it, which cannot know the ids before a gap. What the pipeline stores of the row later may have another key. */
   #isBeyondGap({ isLive, row }: Use): boolean {
     return !isLive && this.#world.faults.hasLostLog && this.#world.hasOldId(row);
+  }
+
+  /** A restore during a start can make the history look as if it had been off. */
+  get #mayLackRecords(): boolean {
+    return this.#world.wasHistoryOff || this.#world.storeRestores > 0;
   }
 
   /** A higher id has committed before it. */

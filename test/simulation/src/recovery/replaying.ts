@@ -76,6 +76,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     isPoisonSkipped &&
     world.rows.length === rowsBefore &&
     !mayFail &&
+    !exempt('unacceptedReformat', world.wereTextsRestored) &&
     !exempt(
       'erasedWithoutHistory',
       !world.hasHistory && world.rows.some((row) => row.fate === 'poison' && world.erasures.isMarked(row)),

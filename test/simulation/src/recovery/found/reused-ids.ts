@@ -152,6 +152,14 @@ export const reusedIds: readonly Found[] = [
     name: 'a failover came while the log had rows that reuse ids',
     scenario: recoveryScenarioOf(900503664),
   },
+  {
+    name: 'an expired record without a key hid that its row had a new idempotency key',
+    scenario: recoveryScenarioOf(900701722),
+  },
+  {
+    name: 'a failover lost the entry of an erased event, and its id came again',
+    scenario: recoveryScenarioOf(900704142),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
