@@ -60,6 +60,8 @@ export interface FoundRows {
   /** The id of a row that was deleted during the search, so that its key is unknown. */
   readonly deleted: string | undefined;
   readonly undeliverable: string | undefined;
+  /** The ids of erased events that the scan has still found. Their rows may be deleted at any time. */
+  readonly erased: ReadonlySet<string>;
   /** Why the order of a given key's older rows is unknown, or that of any key's if none were given. Null without `fromTable`. */
   orderProblem(key?: string): string | null;
 }
@@ -135,14 +137,18 @@ async function readRows(
   const erasures = new Erasures(request, state.identity);
   const ofKeys = new Map<string, string[]>();
   let [deleted, undeliverable]: (string | undefined)[] = [];
+  const erased = new Set<string>();
   let count = 0;
   for await (const ids of join.unmatched(ROWS_PER_QUERY))
     for await (const [read, from] of rowsWithIds(outbox, ids)) {
       request.opening.signal.throwIfAborted();
-      deleted ??= (await erasures.unexplained(ids.filter((_, at) => read[at - from] === null)))[0];
-      const rows = await erasures.without(
-        read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false),
-      );
+      const gone = new Set(ids.filter((_, at) => read[at - from] === null));
+      const unexplained = new Set(await erasures.unexplained([...gone]));
+      deleted ??= unexplained.values().next().value;
+      for (const id of gone.difference(unexplained)) erased.add(id);
+      const wanted = read.filter((row): row is OutboxEvent => row !== null && keys?.has(row.key) !== false);
+      for (const { id } of await erasures.among(wanted)) erased.add(id);
+      const rows = wanted.filter(({ id }) => !erased.has(id));
       undeliverable ??= rows.find(isUndeliverable)?.id;
       count += rows.length;
       for (const { id, key } of keys === undefined ? [] : rows) {
@@ -159,7 +165,7 @@ async function readRows(
     if (keys === undefined) return order.problem;
     return problems.get(key) ?? ((ofKeys.get(key)?.length ?? 0) > 1 ? order.commonProblem : null);
   };
-  return { join, ofKeys, count, deleted, undeliverable, orderProblem };
+  return { join, ofKeys, count, deleted, undeliverable, erased, orderProblem };
 }
 
 function tooManyRows(): Error {

@@ -86,7 +86,9 @@ export async function openStart(timeline: Timeline, request: StartRequest): Prom
       for await (const references of rowsAfter(row, found.join, only))
         for await (const [read, from] of rowPages(outbox, references)) {
           const erased = await erasures.among(read.filter((one) => one !== null));
-          const deleted = references.flatMap(({ id }, at) => (read[at - from] === null ? id : []));
+          const deleted = references.flatMap(({ id }, at) =>
+            read[at - from] === null && !found.erased.has(id) ? id : [],
+          );
           const gone =
             (await erasures.unexplained(deleted))[0] ??
             read.find((one) => one !== null && isUndeliverable(one) && !erased.has(one))?.id;

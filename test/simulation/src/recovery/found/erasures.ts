@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import type { EraseCommand, Scheduled } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
@@ -122,5 +123,9 @@ export const erasures: readonly Found[] = [
         ],
       },
     ),
+  },
+  {
+    name: 'an erased row was deleted while a rebuild read the table',
+    scenario: recoveryScenarioOf(900804894),
   },
 ];
