@@ -102,7 +102,8 @@ export class SeenIds {
   /** An earlier session has read this id, and may not have saved that. */
   cover(table: string, id: IntegerId): void {
     const ids = this.#of(table);
-    if (id > ids.floor) ids.floor = id;
+    if (ids.floor === Infinity) ids.runs.add(id);
+    else if (id > ids.floor) ids.floor = id;
   }
 
   /** Supplies the highest id of earlier sessions, if it was unknown. */
@@ -118,9 +119,11 @@ export class SeenIds {
       return id === Infinity || id === -Infinity ? [] : [[table, String(id)] as const];
     });
     const isComplete = this.isComplete && all.length <= MAX_TABLES;
+    // Without a highest id, nothing here keeps what `cover` was told.
+    const isCovered = this.#isChecked && this.#tables.values().every(({ floor }) => floor !== Infinity);
     const field = HIGHEST.encode({
       isComplete,
-      isChecked: this.#isChecked,
+      isChecked: isCovered,
       tables: all.slice(0, MAX_TABLES),
     });
     return { ...span, identity: { ...span.identity, [HIGHEST_FIELD]: field } };

@@ -114,9 +114,13 @@ export class IdempotencyKeys {
     );
   }
 
-  /** Only a replay has had it, which cannot know the ids before a gap. What the pipeline stores of the row later may have another key. */
+  /** Only a replay has had it, which cannot know the ids before a gap or a failover. What the pipeline stores of the row later may have another key. */
   #isBeyondGap({ isLive, row }: Use): boolean {
-    return !isLive && this.#world.faults.hasLostLog && this.#world.hasOldId(row);
+    return (
+      !isLive &&
+      (this.#world.faults.hasLostLog || this.#world.discarded.size > 0) &&
+      this.#world.hasOldId(row)
+    );
   }
 
   /** A restore during a start can make the history look as if it had been off. */

@@ -160,6 +160,10 @@ export const reusedIds: readonly Found[] = [
     name: 'a failover lost the entry of an erased event, and its id came again',
     scenario: recoveryScenarioOf(900704142),
   },
+  {
+    name: 'only a dead letter had an id, and the highest id was unknown',
+    scenario: recoveryScenarioOf(900802641),
+  },
   ...[false, true].map((expires) => ({
     name: `a failover brings back a skipped row whose id was delivered since${expires ? ', and has expired' : ''}`,
     scenario: scenario(
