@@ -279,7 +279,7 @@ export const EXEMPTIONS = {
   unacceptedReformat: {
     page: 'docs/runbooks/schema-change.md',
     sentence: 'Until you accept the new texts, keys cannot be rebuilt, and a repair stops to ask.',
-    neededBy: ['recovery', 'a row that fits one of its two records was taken for a sign of reused ids'],
+    neededBy: ['recovery', 'the rows were reformatted between a failover and the check of the new log'],
   },
   unreplayableRange: {
     page: 'docs/guides/replay.md',
