@@ -45,6 +45,7 @@ import { openStream } from './repair/open-stream.js';
 import { StartPlan } from './repair/start-plan.js';
 import { ReuseCheck, type ReuseCheckParts } from './reuse/reuse-check.js';
 import { checkLetters } from './reuse/dead-letters.js';
+import { restoreAnswers } from './reuse/lost-answers.js';
 import { warnOfSecondBuild } from './start-from/first-start.js';
 import { StartProgress } from './start-from/start-progress.js';
 import { isUnproven } from './verify/change-of-server.js';
@@ -187,9 +188,12 @@ export class OwnerRecovery implements RunnerRecovery {
         spans: () => owned.spans,
         unwritten: (wanted) => recorder?.unwritten(wanted) ?? [],
       };
-    const history = await openHistory(config, stream, earlier, (owned, notes) =>
-      checkLetters(config, partsOf(owned, notes), signal),
-    );
+    const history = await openHistory(config, stream, earlier, async (owned, notes) => {
+      const parts = partsOf(owned, notes);
+      if (parts === undefined) return;
+      await restoreAnswers(parts);
+      await checkLetters(config, parts, signal);
+    });
     this.#history = history;
     if (history === null) return null;
     const parts = partsOf(history.owned, history.notes);

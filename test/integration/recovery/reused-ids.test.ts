@@ -219,6 +219,32 @@ describe.each(databaseKinds)('on %s', (kind) => {
     expect([missing, doubts.filter(({ code }) => code === 'reused-ids')]).toEqual([1, []]);
   });
 
+  test('after a lost SQL store, no reused id gets its plain key again', async () => {
+    await using empty = await HistoryStage.create(kind);
+    await using shop = await Shop.create(kind);
+    const { stage } = shop;
+    const first = await shop.start();
+    await shop.insert(1, 2, 3);
+    await stage.sql('truncate table outbox');
+    await shop.insert(1);
+    await stopsAt(first, 1);
+    await stage.define().verify({ acceptReused: 'new' });
+    const second = await shop.start();
+    await shop.untilCalls(4);
+    await second.stop();
+
+    const options = () => ({
+      handle: shop.handle,
+      concurrency: 1,
+      deadLetters: stage.store(empty.outbox.url),
+    });
+    await stage.define(options()).repair({ review: () => undefined });
+    await stage.start(options());
+    await shop.insert(3, 4);
+    await shop.untilCalls(7);
+    expect(shop.keys.slice(3)).toEqual([reused(1), reused(1), reused(3), '4']);
+  });
+
   test('ids that commit out of order, also across a restart, are no reuse', async () => {
     await using shop = await Shop.create(kind);
     const first = await shop.start();

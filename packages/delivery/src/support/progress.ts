@@ -49,6 +49,8 @@ export interface Records {
   readonly formerAddresses?: string | undefined;
   /** The environment's id, if the offset has a plain name. Any other name contains it. It is needed when the SQL store is lost. */
   readonly plainId?: string | undefined;
+  /** For each table whose ids were reused, the highest of them. It outlasts the SQL store, which has their new keys. */
+  readonly reusedUpTo?: string | undefined;
 }
 
 export interface Ahead {
@@ -96,6 +98,7 @@ const FIELDS: readonly string[] = [
   'fencedServer',
   'formerAddresses',
   'plainId',
+  'reusedUpTo',
   SCOPE_FIELD,
   RENUMBERED_FIELD,
 ];
@@ -147,6 +150,7 @@ export function fieldsOf({
   fencedServer,
   formerAddresses,
   plainId,
+  reusedUpTo,
 }: Records): SourceIdentity {
   return {
     ...(ownerAddress !== undefined && { ownerAddress }),
@@ -155,6 +159,7 @@ export function fieldsOf({
     ...(fencedServer !== undefined && { fencedServer }),
     ...(formerAddresses !== undefined && { formerAddresses }),
     ...(plainId !== undefined && { plainId }),
+    ...(reusedUpTo !== undefined && { reusedUpTo }),
     ...(lettersWait !== undefined && { lettersWait }),
     ...(urlDatabase !== undefined && { urlDatabase }),
     ...(keyTypes !== undefined && { keyTypes }),
@@ -171,7 +176,8 @@ export function fieldsOf({
 export function ownersOf(identity: SourceIdentity = {}): Records {
   const { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses, plainId } =
     identity;
-  return { lettersWait, ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses, plainId };
+  const owners = { ownerAddress, ownerServer, fencedAddress, fencedServer, formerAddresses, plainId };
+  return { ...owners, lettersWait, reusedUpTo: identity['reusedUpTo'] };
 }
 
 /** The identity that an owner saves: the log's present one with these records, and the others that its claim has recorded. */
@@ -181,7 +187,8 @@ export function ownerIdentity(stream: SourceStream, records: Records): SourceIde
     ...ownersOf(identity),
     urlDatabase: identity['urlDatabase'],
   };
-  return { ...stream.identity, ...fieldsOf({ ...records, ...claimed }) };
+  const reusedUpTo = records.reusedUpTo ?? claimed.reusedUpTo;
+  return { ...stream.identity, ...fieldsOf({ ...records, ...claimed, reusedUpTo }) };
 }
 
 /** Whether the SQL store had a checkpoint when this offset was saved or moved. */

@@ -6,6 +6,7 @@ import {
   type Records,
   type SessionContext,
 } from '@strandline/delivery';
+import { REUSED_UP_TO } from '../ledger/records.js';
 import { entryOf, erasedEntryOf } from './entries.js';
 import { EntryQueue } from './entry-queue.js';
 import { LogWriter } from './log-writer.js';
@@ -34,6 +35,7 @@ export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
  */
 export class HistoryRecorder implements Recorder {
   readonly #context: SessionContext;
+  readonly #notes: OpenedHistory['notes'];
   readonly #owned: OwnedHistory;
   readonly #payloads: boolean;
   readonly #queue = new EntryQueue();
@@ -57,7 +59,8 @@ export class HistoryRecorder implements Recorder {
   #writing: Promise<unknown> = Promise.resolve();
   #hasFailed = false;
 
-  constructor(context: SessionContext, { owned, writer }: OpenedHistory) {
+  constructor(context: SessionContext, { owned, writer, notes }: OpenedHistory) {
+    this.#notes = notes;
     this.#context = context;
     this.#owned = owned;
     this.#writer = writer;
@@ -119,7 +122,11 @@ export class HistoryRecorder implements Recorder {
       await this.#saveEnd();
       return {};
     }
-    return { historyMark: this.#writer instanceof LogWriter ? this.#writer.mark(watermark) : '' };
+    const reused = this.#notes.all.get(REUSED_UP_TO);
+    return {
+      historyMark: this.#writer instanceof LogWriter ? this.#writer.mark(watermark) : '',
+      ...(reused && { reusedUpTo: REUSED_UP_TO.note.encode(reused) }),
+    };
   }
 
   /** Never rejects. */

@@ -15,10 +15,10 @@ import { ReuseCheck, type ReuseCheckParts } from './reuse-check.js';
  */
 export async function checkLetters(
   { name: pipeline, deadLetters }: PipelineConfig,
-  parts: ReuseCheckParts | undefined,
+  parts: ReuseCheckParts,
   signal: AbortSignal,
 ): Promise<void> {
-  if (deadLetters === undefined || parts === undefined) return;
+  if (deadLetters === undefined) return;
   const [client, check] = [deadLetters.desk(), new ReuseCheck(parts)];
   try {
     for await (const page of deadLetterPages(deadLetters, pipeline, signal, { content: false })) {
