@@ -16,6 +16,7 @@ import {
   deadLettersCommand,
   firstRows,
   differs,
+  isErasedKey,
   parkable,
   PipelineError,
   ROWS_PER_QUERY,
@@ -86,7 +87,9 @@ export class Restorer {
   async *restore(pages: AsyncIterable<readonly HistoryEntry[]>): AsyncGenerator<Restored> {
     const { store, pipeline = '' } = this.#history ?? {};
     for await (const all of pages) {
-      const page = store === undefined ? all : await withoutErased(store, pipeline, all);
+      // A failover during `erase` can lose the marks, and the command still replaces the keys.
+      const named = all.filter(({ key }) => !isErasedKey(key));
+      const page = store === undefined ? named : await withoutErased(store, pipeline, named);
       for (let from = 0; from < page.length;) {
         const restored = await this.restorePage(page.slice(from, from + ROWS_PER_QUERY));
         yield restored;

@@ -128,4 +128,8 @@ export const erasures: readonly Found[] = [
     name: 'an erased row was deleted while a rebuild read the table',
     scenario: recoveryScenarioOf(900804894),
   },
+  {
+    name: 'a failover lost the marks of an erasure that went on to replace the keys',
+    scenario: recoveryScenarioOf(900901874),
+  },
 ];
