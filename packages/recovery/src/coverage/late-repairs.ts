@@ -18,7 +18,16 @@ export async function lateKeys(
   keys: ReadonlySet<string> | undefined,
 ): Promise<ReadonlySet<string>> {
   const found = new Set<string>();
-  for (const stretch of stretches.filter(({ step }) => step !== null && isLate(timeline, step)))
+  // Once the span before a skipped part has expired, a replay reads that part from the log, ahead of the repair's older rows.
+  const reread = stretches.flatMap(({ step, after }, index) => {
+    const next = stretches[index + 1]?.step;
+    if (step !== null || next?.isTable !== false || !timeline.isInLog(after)) return [];
+    return timeline.notes.gaps.get(gapName(next.span))?.plan ?? [];
+  });
+  const late = stretches.filter(
+    ({ step }) => step !== null && (isLate(timeline, step) || reread.includes(planOf(step.span) ?? '')),
+  );
+  for (const stretch of late)
     for await (const page of entriesOf(timeline, stretch, { keys, content: false })) {
       for (const { key } of page) if (key !== UNKNOWN_KEY) found.add(key);
       if (keys === undefined && found.size > 0) return found;

@@ -1069,4 +1069,8 @@ export const replays: readonly Found[] = [
     name: 'a replay was planned on one server, and read the shifted log of another',
     scenario: recoveryScenarioOf(900402323),
   },
+  {
+    name: 'a replay read a skipped part of the log ahead of its repair',
+    scenario: recoveryScenarioOf(900902135),
+  },
 ];
