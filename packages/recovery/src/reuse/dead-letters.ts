@@ -4,7 +4,7 @@ import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
 import type { Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
 import { storedInserts } from './earlier-inserts.js';
-import { isSameRecord, nameOf } from './inserts.js';
+import { isSameRecord, nameOf, timeOf } from './inserts.js';
 import { ReuseCheck, type ReuseCheckParts } from './reuse-check.js';
 
 /**
@@ -49,13 +49,13 @@ async function unchecked(parts: ReuseCheckParts, letters: readonly DeadLetter[])
     const [kept, ofId] = [stored.get(nameOf(event)), recorded.get(event.id)];
     if (kept !== undefined) return !kept.some(isOwn);
     if (reason === 'undeliverable') return true;
-    if (ofId === undefined)
-      return (
-        expired
-          .get(tableOfId(event.id, parts.stream.identity))
-          ?.runs.has(integerOf(event.id, event.table) ?? NaN) !== true
-      );
-    const { entries = [], expiredChecksum = null } = ofId;
-    return !entries.every(isOwn) || (entries.length > 0 && expiredChecksum !== null);
+    if (ofId === undefined) {
+      const forgotten = expired.get(tableOfId(event.id, parts.stream.identity));
+      const hasId = forgotten?.runs.has(integerOf(event.id, event.table) ?? NaN) === true;
+      return !hasId || timeOf(event) > Date.parse(forgotten.until);
+    }
+    const { entries = [], expiredChecksum = null, expiredStamp } = ofId;
+    if (entries.length === 0) return expiredStamp?.committedAt !== timeOf(event);
+    return !entries.every(isOwn) || expiredChecksum !== null;
   });
 }

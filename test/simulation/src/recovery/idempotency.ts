@@ -13,6 +13,8 @@ interface Use {
   readonly sessions: Set<string>;
   /** The live handler has had it. */
   isLive: boolean;
+  /** A session that knows the history has given it. */
+  isChecked: boolean;
 }
 
 /**
@@ -66,11 +68,13 @@ export class IdempotencyKeys {
         const isBeyondGap = other.row.n > row.n && this.#isBeyondGap(other);
         const isStored =
           !isBeyondGap && (this.#isRecorded(other) || this.#world.letterOf(other.row) !== null);
-        const isKnown = session !== null && (isStored || other.sessions.has(session));
+        // A process of 0.7.0 gives the plain key even to an id that was accepted as reused, so the changelog forbids it then.
+        const isByOldProcess = !other.isChecked && this.#hasStopped && this.#world.wasHistoryOff;
+        const isKnown = session !== null && !isByOldProcess && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }
-      use = { row, entries: new Set(), sessions: new Set(), isLive: false };
+      use = { row, entries: new Set(), sessions: new Set(), isLive: false, isChecked: false };
       uses.push(use);
     }
     const before = this.#keys.get(row);
@@ -83,6 +87,7 @@ export class IdempotencyKeys {
     use.isLive ||= !replay;
     use.entries.add(entryName(event));
     if (session === null) return;
+    use.isChecked = true;
     if (event.transaction.id === row.transaction && this.#world.letterOf(row) === null)
       use.sessions.add(session);
     this.#keys.set(row, { key, use });

@@ -179,4 +179,8 @@ export const reusedIds: readonly Found[] = [
       },
     ),
   })),
+  {
+    name: 'the expired record of one dead letter passed for that of another with its id',
+    scenario: recoveryScenarioOf(900904850),
+  },
 ];
