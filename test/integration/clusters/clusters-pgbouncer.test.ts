@@ -1,7 +1,8 @@
 import { startPgBouncer, startPostgres, type PgBouncer, type PostgresServer } from '@strandline/servers';
-import { FailoverStage, TcpProxy, shopUrl } from '@strandline/test-kit';
+import { FailoverStage, TcpProxy, shopUrl, waitUntil } from '@strandline/test-kit';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { recover } from '../shared/failover-checks.js';
+import { run } from '../shared/postgres-deployment.js';
 
 /** A PgBouncer in transaction mode for one role. Each start has another port, so clients get a fixed address before it. */
 interface Pooler {
@@ -54,7 +55,18 @@ describe('with the SQL store and the inbox behind PgBouncer', { timeout: 300_000
   });
 
   test('a restart of Postgres behind it needs no command', async () => {
-    expect(await recover(stage, () => postgres.restart())).toBe(0);
+    const repairs = await recover(stage, async () => {
+      await postgres.restart();
+      // After a failed login, PgBouncer refuses all clients for a while, and the commands that follow do not retry.
+      for (const { process } of poolers)
+        await waitUntil('PgBouncer logs in again', () =>
+          run(process.url, 'select 1').then(
+            () => true,
+            () => false,
+          ),
+        );
+    });
+    expect(repairs).toBe(0);
   });
 
   test('the parked and the held key then get all their events', () => stage.finish());
