@@ -12,6 +12,7 @@ function recorderOverNothing(): HistoryRecorder {
   const opened = {
     owned: { spans: [], seen: () => undefined, noteUnsettled: () => undefined, saveSettled: done },
     writer: { write: done },
+    notes: { all: { get: () => null } },
   };
   return new HistoryRecorder(context as never, opened as never);
 }
