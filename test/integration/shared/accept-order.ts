@@ -4,5 +4,5 @@ import { internalsOf } from '../../../packages/pipeline/src/api/internals.js';
 
 /** `strandline setup --accept-order` for a pipeline that has no config file. A start must have stopped for its order. */
 export async function acceptOrder(pipeline: Pipeline): Promise<void> {
-  expect(await internalsOf(pipeline).acceptShownOrder?.()).toBe(true);
+  expect(await internalsOf(pipeline)?.acceptShownOrder?.()).toBe(true);
 }
