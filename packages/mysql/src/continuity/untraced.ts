@@ -65,7 +65,8 @@ async function passesFiles({ sql, facts, files: { names } }: Subject, executed: 
     else low = middle + 1;
   }
   const later = names.slice(low).map((file) => ({ file, offset: 4 }));
-  return low === 0 || startsAnonymous(sql, later);
+  // A log that still has its first file has purged none.
+  return (low === 0 && fileNumber(names[0] ?? '') > 1) || startsAnonymous(sql, later);
 }
 
 /**
