@@ -80,10 +80,12 @@ export class RenumberedDeadLetters {
         const repair = repairOf(position);
         const isOfPlan = repair !== null && repair.plan === plan;
         const isAhead = (isLogPosition(position) || isOfPlan) && log.compare(position, watermark) > 0;
-        // A dead letter that a repair has only moved to one of its positions has another ordinal.
-        if (isAhead && (repair === null || repair.row === transaction.ordinal)) letters.#add(letter);
+        // A dead letter that a repair has only moved to one of its positions has another ordinal, unless by chance. It stays where it is,
+        // so those in front of it must stay too.
+        const isMoved = isAhead && repair !== null && repair.row !== transaction.ordinal;
+        if (isAhead && !isMoved) letters.#add(letter);
         if (letter.state !== 'waiting') continue;
-        const isUnordered = precedesLog(position) || isRepairAhead(position, watermark, log);
+        const isUnordered = isMoved || precedesLog(position) || isRepairAhead(position, watermark, log);
         if (isUnordered) raise(letters.#unordered, key, letter.place);
         raise(letters.#places, key, isAhead || isUnordered ? -Infinity : letter.place);
       }

@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** The order of parked keys. */
@@ -732,5 +733,9 @@ export const parkedKeys: readonly Found[] = [
         commands: [{ at: 46, kind: 'hold', key: 'b', lasts: 2500 }],
       },
     ),
+  },
+  {
+    name: 'a dead letter that a repair had moved passed for one of its own rows',
+    scenario: recoveryScenarioOf(910007844),
   },
 ];
