@@ -112,7 +112,7 @@ export class Expiry {
       const segment = await store.expired(fence.pipeline);
       if (segment !== null || this.#isListDue) await this.#keys?.update(segment);
       this.#isListDue = segment !== null;
-      if (segment === null) break;
+      if (segment === null || this.#isBeingRepeated(segment)) break;
       const ids = new Set(await this.#committedIds(segment));
       const existing = await this.#existing([...ids]);
       const found = new Set(existing);
@@ -131,6 +131,18 @@ export class Expiry {
       remembered += existing.length;
     }
     return remembered;
+  }
+
+  /**
+   * Whether the offset has gone back, and some of the segment's events have yet to settle again. If the log is lost now, a repair
+   * finds them by their entries. Without those it would repeat a key's earlier events and leave out the later ones.
+   */
+  #isBeingRepeated({ span: id, last, ids }: ExpiredSegment): boolean {
+    const [owned, { readThrough, spans }] = [this.#owned, this.#owned];
+    const span = spans.find((one) => one.id === id);
+    if (readThrough === null || span === undefined || span.obsolete || !isLogSpan(span) || isCut(span))
+      return false;
+    return this.#context.stream.compare(last, readThrough) > 0 || ids.some((one) => owned.lacksMark(one));
   }
 
   /**

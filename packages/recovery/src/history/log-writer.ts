@@ -28,7 +28,7 @@ export class LogWriter {
     this.#serverSince = serverSince;
     this.#history = history;
     this.#compare = compare;
-    this.#position = start;
+    this.#position = history.readThrough = start;
     this.#span = this.#spans().findLast(
       ({ after, through }) => compare(after, start) <= 0 && compare(start, through) <= 0,
     )?.id;
@@ -67,7 +67,7 @@ export class LogWriter {
         await this.#mismatched(existing);
         continue;
       }
-      this.#position = end;
+      this.#position = this.#history.readThrough = end;
     }
   }
 

@@ -29,6 +29,8 @@ export class OwnedHistory {
   spans: readonly HistorySpan[];
   /** The ids of the events that the session has not settled, as of `noteUnsettled`. */
   readonly unsettled = new UnsettledIds();
+  /** How far the session has recorded the log, or compared it with the entries. Null while it reads the table. */
+  readThrough: Position | null = null;
   /** The integer ids that were read. The highest are saved with each span that is written. */
   readonly ids: SeenIds;
   readonly #stream: Pick<SourceStream, 'identity'>;
@@ -87,6 +89,11 @@ export class OwnedHistory {
   /** Takes the executor's changes to the unsettled events. Call it before writing. */
   noteUnsettled(changes: Parameters<UnsettledIds['update']>[0]): void {
     for (const id of this.unsettled.update(changes)) if (this.#pending.has(id)) this.#ended.add(id);
+  }
+
+  /** An event that is read again keeps its entry, and gets no mark. Only the offset then shows that it is unsettled. */
+  lacksMark(id: string): boolean {
+    return this.unsettled.has(id) && !this.#pending.has(id);
   }
 
   /** Appends entries, and returns the span as it is then. */

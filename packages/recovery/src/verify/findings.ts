@@ -106,6 +106,13 @@ export function gapDoubts({
         'Part of the log was never read, and its rows cannot be told from those that are older than the history.',
     });
   }
+  if (check?.lacksRepeats === true) {
+    doubts.push({
+      code: 'unrecorded',
+      problem:
+        'The offset had gone back to events whose history has expired, and the log was lost before all of them were repeated. Keys may have ended on an old event.',
+    });
+  }
   if (hasMessages) {
     doubts.push({
       code: 'unrecorded',

@@ -5,6 +5,7 @@ import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
 import type { VerifyContext } from './context.js';
 import type { MissingRow } from './report.js';
+import type { RowCheck } from './row-check.js';
 
 /** The most keys that are remembered as checked. */
 const MAX_KEYS = 100_000;
@@ -69,9 +70,8 @@ export class LateRows {
     this.#firstSpan = Math.min(...spans, hasGap || gaps.length > 0 ? Infinity : 0);
   }
 
-  /** @param oldest the id of the oldest recorded row that the table still has */
-  async check(rows: readonly MissingRow[], oldest: string | undefined): Promise<void> {
-    this.example ??= (await this.#skipped(rows)) ?? (await this.#returned(rows, oldest));
+  async check(rows: readonly MissingRow[], check: RowCheck | null): Promise<void> {
+    this.example ??= (await this.#skipped(rows, check)) ?? (await this.#returned(rows, check?.counts.oldest));
     for (const { id, key } of rows) {
       if (this.example !== null || this.#firstSpan === Infinity) return;
       if (key === null || this.#checked.has(key)) continue;
@@ -85,9 +85,10 @@ export class LateRows {
 
   /**
    * Finds a late row among the events that an operator has skipped within the recorded part of the log. Such a move of
-   * the offset leaves no gap: the skipped events stay pending in the history instead.
+   * the offset leaves no gap: the skipped events stay pending in the history instead. That mark names only
+   * the id, so a row that has replaced a pending event looks skipped too, although it may be settled.
    */
-  async #skipped(rows: readonly MissingRow[]): Promise<string | null> {
+  async #skipped(rows: readonly MissingRow[], check: RowCheck | null): Promise<string | null> {
     const { history, pipeline } = this.#context;
     const recorded = await history.lookUp(
       pipeline,
@@ -96,7 +97,7 @@ export class LateRows {
     );
     for (const { id, key } of rows) {
       const { pending = false, entries = [] } = recorded.get(id) ?? {};
-      if (key === null || !pending || !this.#isPassed(entries)) continue;
+      if (key === null || !pending || !(this.#isPassed(entries) || check?.isReplaced(id) === true)) continue;
       const [newest] = await history.newest(pipeline, key, 1);
       if (newest?.id !== id || this.#hasUnrecorded) return id;
     }
@@ -106,6 +107,8 @@ export class LateRows {
   /**
    * Finds a row whose deletion a failover may have undone. The history forgets the id of an expired event once its row is gone, so the
    * row looks undelivered when it returns. Old rows are deleted first, so it then sorts before the recorded ones.
+   *
+   * @param oldest the id of the oldest recorded row that the table still has
    */
   async #returned(rows: readonly MissingRow[], oldest: string | undefined): Promise<string | null> {
     if (!this.#hasForgotten || oldest === undefined) return null;

@@ -27,6 +27,7 @@ import { asAccepted, changedChecksumOf, recordsOfId, wasUndeliverable } from '..
 import { erasedRecords, withoutErased } from '../history/erasure-marks.js';
 import { readKeyFilter, type KeyFilter } from '../history/expired-keys.js';
 import type { Step } from '../history/sequence.js';
+import { hasExpired } from '../history/spans.js';
 import { entriesOf, type Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import type { OpenGap } from '../coverage/gaps.js';
@@ -114,6 +115,28 @@ export class RowCheck {
   get mayHaveAgedOut(): boolean {
     const deletes = this.counts.gone > 0 || this.#timeline.notes.hasDeletedRows;
     return deletes && this.counts.keptBeforeGaps === 0 && this.#context.config.prune === undefined;
+  }
+
+  /**
+   * Whether the log was lost while it repeated events whose entries had expired, so that nothing lists those that had yet to come.
+   * After such a move back, a newer span approaches the expired one, and has not reached it.
+   */
+  get lacksRepeats(): boolean {
+    if (this.#lost === null) return false;
+    const [{ steps, compare }, { watermark, completed, identity }] = [
+      this.#timeline,
+      inLog(this.#lost.offset),
+    ];
+    const reached = completed.at(-1)?.last ?? watermark;
+    return steps.some(
+      ({ span, generation, followsGap, start }, index) =>
+        generation === 0 &&
+        followsGap &&
+        hasExpired(span) &&
+        span.id < (steps[index - 1]?.span.id ?? 0) &&
+        isSameLog(span.identity, identity, 'any') &&
+        compare(reached, start) < 0,
+    );
   }
 
   /** After `settledIds`: the newest entries of the log whose rows are still there, in commit order. */
@@ -227,6 +250,11 @@ export class RowCheck {
     );
   }
 
+  /** Whether the history has several events with this id, of which the row fits one and not all. */
+  isReplaced(id: string): boolean {
+    return this.reused.has(id) && !this.changed.has(id);
+  }
+
   /**
    * The ids of the dead letters that account for their rows: only those whose rows are undeliverable, so that no repair
    * could deliver them.
@@ -318,7 +346,11 @@ export class RowCheck {
     this.counts.deleted += unexplained.filter(
       (entry) => owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore,
     ).length;
-    return this.#fitting(entries, rows);
+    const found = await this.#fitting(entries, rows);
+    // The row of an unsettled event is gone too if a later event has taken its id.
+    for (const entry of owed.size === 0 ? [] : owed.difference(new Set([...found, ...gone])))
+      if (this.isReplaced(entry.id)) this.counts.deleted += 1;
+    return found;
   }
 
   async #matchingExpired(records: readonly RememberedId[]): Promise<readonly RememberedId[]> {

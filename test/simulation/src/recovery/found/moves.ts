@@ -64,4 +64,8 @@ export const moves: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'entries expired while their events were repeated, and the log was lost',
+    scenario: recoveryScenarioOf(910005942),
+  },
 ];
