@@ -30,6 +30,12 @@ export const EXEMPTIONS = {
       'Such an id counts as used if it is at most 1,000, and either its row was there at the upgrade or all known ids are at least twice as high.',
     neededBy: ['recovery', 'a very low id commits late, after a time without a history'],
   },
+  vagueRecord: {
+    page: 'docs/guides/verify.md',
+    sentence:
+      'Where ids have come again, an event whose record has lost its key, or never had one, can be repeated under a new idempotency key.',
+    neededBy: ['recovery', 'a repair repeats a corrected row whose dead letter has a reused id and no key'],
+  },
   undoneErasure: {
     page: 'docs/guides/changing-events.md',
     sentence:

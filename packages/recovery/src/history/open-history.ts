@@ -25,7 +25,7 @@ import { beginNoting, LateEvents } from './late-keys.js';
 import { LogWriter } from './log-writer.js';
 import { gapName, HistoryNotes, listsOf, type GapNote } from './notes.js';
 import { OwnedHistory } from './owned-history.js';
-import { isChecked } from './seen-ids.js';
+import { hasCheckedLetters } from './seen-ids.js';
 import { sequenceOf } from './sequence.js';
 import {
   beforeExpiry,
@@ -142,7 +142,7 @@ export async function openHistory(
     at.kind === 'log' && found !== undefined && isSameServer(found.identity, stream.identity);
   const continues = found !== undefined || wasRecorded;
   if (isCommitted && !continues) owned.ids.noteUnrecorded();
-  if (!isUnbroken || !isChecked(found)) await atBreak?.(owned, notes);
+  if (!isUnbroken || !hasCheckedLetters(found)) await atBreak?.(owned, notes);
   owned.ids.noteChecked();
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
   if (found === undefined) await owned.save([span]);

@@ -189,7 +189,7 @@ export class ExpiredIds {
 }
 
 /** Whether the span's last writer had looked at the ids of the dead letters, which 0.7.0 does not. */
-export function isChecked({ identity }: HistorySpan): boolean {
+export function hasCheckedLetters({ identity }: HistorySpan): boolean {
   return HIGHEST.decode(identity[HIGHEST_FIELD] ?? '')?.isChecked === true;
 }
 

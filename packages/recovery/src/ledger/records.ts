@@ -84,8 +84,8 @@ const gap = z.object({
   hasNoReuse: z.literal(true).optional(),
   /** The rows were compared with their records after the gap, so none has taken a recorded id in it unnoticed. Since 0.8.0. */
   hasCheckedRows: z.boolean().optional(),
-  /** The plan has rows that differ from all records of their ids. Since 0.8.0. */
-  hasChanged: z.literal(true).optional(),
+  /** A row of the plan differs from all records of its id, or no row has shown that the ids went on. Since 0.8.0. */
+  suspectsReuse: z.literal(true).optional(),
   /** The plan may have rows that are older than recorded events of their keys. Since 0.8.0. */
   isLate: z.boolean().optional(),
   doubts: z.array(z.object({ code: oneOf<Doubt['code']>(), problem: text })),

@@ -26,9 +26,9 @@ import type { GapNote, HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
 import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans, reachesLog } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
-import { GAP, INSERTS, type Insert } from '../ledger/records.js';
+import { GAP, INSERTS, REUSED_UP_TO, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
-import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf, timeOf } from './inserts.js';
+import { insertBefore, insertOf, isFromTable, isOnlyTime, isSameRecord, nameOf, timeOf } from './inserts.js';
 
 /** A pipeline's history, as one session sees it. */
 export interface Records {
@@ -106,28 +106,20 @@ export async function earlierInserts(
     const isForgotten =
       !hasEvent(recorded.get(id)) && forgotten?.runs.has(integerOf(id, table) ?? NaN) === true;
     const isRemembered = (expiredChecksum ?? null) !== null || (spans?.length === 0 && !isForgotten);
-    const plan = planNoteOf(event, records.notes);
-    // The type by which the repair has told its row from an undeliverable one may have expired since.
-    const isGone = expiredChecksum === UNDELIVERABLE_CHECKSUM && plan?.hasChanged === true;
     // `kept` has every insert of its id, and knows more of them than an expired record.
     if (isRemembered && kept.length === 0)
-      inserts.unshift({
-        ...insertBefore(time),
-        stamp,
-        checksum: expiredChecksum ?? null,
-        ...(isGone && { isGone }),
-      });
+      inserts.unshift({ ...insertBefore(time), stamp, checksum: expiredChecksum ?? null });
     if (isForgotten) {
       const [until, [first]] = [Date.parse(forgotten.until), inserts];
       // The history forgets an id only when its row is gone.
       if (first === undefined || (kept.length === 1 && first.reuse === undefined && timeOf(first) <= until))
         inserts[0] = { ...(first ?? insertBefore(until)), isGone: true };
     }
-    // Any row fits a record that has neither key nor content. If others have changed, a repeat is safer than a dropped event.
-    if (plan?.hasChanged === true && !isUndeliverable(event))
+    const plan = planNoteOf(event, records.notes);
+    const isSuspect = plan?.suspectsReuse === true || isAmongReused(records, event);
+    if (isSuspect && isFromTable(event) && !isUndeliverable(event))
       for (const [index, one] of inserts.entries())
-        if (one.checksum === UNDELIVERABLE_CHECKSUM && one.stamp?.keyChecksum === 0)
-          inserts[index] = { ...one, isGone: true };
+        if (fitsManyRows(one)) inserts[index] = { ...one, isGone: true };
     const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
     // The row may have been updated since its repair has compared it with the history.
     const hasFitted = recorded.has(id) && plan?.hasNoReuse === true;
@@ -138,6 +130,20 @@ export async function earlierInserts(
     found.set(nameOf(event), inserts);
   }
   return found;
+}
+
+/**
+ * Whether the table's ids have come again, up to that of the event. A record that fits many events then lends its key to none of them,
+ * because a repeat under a new key is safer than a dropped event.
+ */
+function isAmongReused({ notes }: Records, { id, table }: OutboxEvent): boolean {
+  const [, upTo = ''] = notes.all.get(REUSED_UP_TO)?.find(([name]) => name === table) ?? [];
+  return (integerOf(id, table) ?? NaN) <= (integerOf(upTo) ?? NaN);
+}
+
+/** An undeliverable row is recorded without its content. It may have had no key either, and its type expires with the entry. */
+function fitsManyRows({ checksum, stamp, content }: Insert): boolean {
+  return checksum === UNDELIVERABLE_CHECKSUM && (stamp?.keyChecksum === 0 || content === undefined);
 }
 
 /** False if the id has only filtered entries, or only the pending mark of an event that has expired without its row. */
@@ -158,19 +164,23 @@ function mayHaveUsedKey({ filtered, key }: Pick<RecordedEntry, 'filtered' | 'key
  */
 export function isOtherThanForgotten(records: Records, event: OutboxEvent, insert: Insert): boolean {
   const [{ stream, notes }, { position }, spans] = [records, event, records.spans()];
-  if (insert.checksum !== null || insert.stamp !== undefined || !isLogPosition(position)) return false;
+  if (!isOnlyTime(insert) || !isLogPosition(position)) return false;
   const compare: Compare = (a, b) => stream.compare(a, b);
   const here = spans.filter(({ identity }) => isSameServer(identity, stream.identity));
   const reaching = logSpans(here.map(beforeExpiry), compare).filter(
     ({ through }) => compare(position, through) <= 0,
   );
   if (here.length === 0 || reaching.some(({ after }) => compare(after, position) < 0)) return false;
-  // Expiry keeps the furthest span.
-  const isAhead = reaching.length === 0 && notes.origin !== undefined && isLogPosition(notes.origin);
+  // Expiry keeps the furthest span, and the origin outlasts the first.
+  const { origin } = notes;
+  const isOutside =
+    origin !== undefined &&
+    isLogPosition(origin) &&
+    (reaching.length === 0 || (onlyServer(records) !== null && compare(position, origin) <= 0));
   const hasAllSpans = spans.every(
     (span, index) => span.id === index + 1 && here.includes(span) && (isLogSpan(span) || !hasExpired(span)),
   );
-  return isAhead || hasAllSpans || timeOf(event) > timeOf(insert);
+  return isOutside || hasAllSpans || isAmongReused(records, event) || timeOf(event) > timeOf(insert);
 }
 
 /** A time by which the events of all expired entries had committed. */

@@ -1,11 +1,18 @@
 import {
   compareIdentities,
-  StrandlineError,
   type LogReaderRequest,
+  type OffsetSeed,
   type OutboxEvent,
   type SourceStream,
 } from '@strandline/core';
-import { isLogPosition, repairOf, type Compare, type PipelineConfig } from '@strandline/delivery';
+import {
+  decodeProgress,
+  inLog,
+  isLogPosition,
+  repairOf,
+  type Compare,
+  type PipelineConfig,
+} from '@strandline/delivery';
 import { HistoryNotes, listsOf } from '../history/notes.js';
 import { SeenIds } from '../history/seen-ids.js';
 import { beforeExpiry, hasFinished, logSpans } from '../history/spans.js';
@@ -31,9 +38,13 @@ export async function replayCheck(
   );
   const compare: Compare = (a, b) => stream.compare(a, b);
   const recorded = logSpans(ofThisLog.map(beforeExpiry), compare);
+  const [notes, saved] = [await HistoryNotes.read(lists, pipeline), await config.offsets.load(pipeline)];
+  // A row of the table may then lie in a gap, and have taken a recorded id there.
+  const hasOpenGap =
+    notes.gaps.values().some(({ state }) => state === 'open') ||
+    (saved !== null && (!decodeProgress(saved).isCommitted || repairOf(saved.watermark) !== null));
   const isPassed = ({ position }: Pick<OutboxEvent, 'position'>): boolean =>
     isLogPosition(position) && recorded.some(({ through }) => compare(position, through) <= 0);
-  const notes = await HistoryNotes.read(lists, pipeline);
   // A failover can bring back a row from before the history, whose id a lost commit has had.
   const hasFailedOver = ofThisLog.length < spans.length || notes.serverSince(stream.identity) !== undefined;
   const isChecked = ({ position }: OutboxEvent): boolean => {
@@ -42,44 +53,44 @@ export async function replayCheck(
         ({ after, through }) => compare(position, through) <= 0 && compare(after, position) < 0,
       );
     const repair = repairOf(position);
-    return repair === null ? !hasFailedOver : hasFinished(spans, repair.plan);
+    return repair === null ? !hasFailedOver && !hasOpenGap : hasFinished(spans, repair.plan);
   };
   const seen = new SeenIds(spans, stream.identity);
-  if (!isPassed({ position: stream.offset.watermark }))
-    for await (const event of unreadBefore(config, stream, opening)) {
+  if (saved !== null && !isPassed({ position: stream.offset.watermark }))
+    for await (const event of unreadBefore(config, inLog(saved), stream, opening)) {
       const id = integerOf(event.id, event.table);
       if (id !== null && !isPassed(event)) seen.add(event.table, id);
     }
   const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten: () => [] };
-  return new ReuseCheck({ ...records, config, seen, isChecked, isPassed });
+  return new ReuseCheck({ ...records, config, seen, isChecked, isPassed, hasOpenGap });
 }
 
 /**
  * The events between the pipeline's offset and a replay that begins ahead of it. The pipeline will give them their plain keys, so the
- * replay must not give those to later inserts. None if that part of the log cannot be read, as at a gap.
+ * replay must not give those to later inserts. At a gap, they are the rest of the log. A row of the gap comes from the table, which
+ * has only the latest insert of its id.
  */
 async function* unreadBefore(
-  { name: pipeline, offsets, source }: PipelineConfig,
+  { name: pipeline, source }: PipelineConfig,
+  { watermark: after, identity }: OffsetSeed,
   stream: SourceStream,
   { signal, log }: Pick<LogReaderRequest, 'signal' | 'log'>,
 ): AsyncGenerator<OutboxEvent> {
   const start = stream.offset.watermark;
-  const saved = isLogPosition(start) ? await offsets.load(pipeline) : null;
-  if (saved === null || !isLogPosition(saved.watermark)) return;
-  const { watermark: after, identity } = saved;
-  if (compareIdentities(identity, stream.identity, 'log') !== 'same' || stream.compare(after, start) >= 0)
+  if (![start, after].every(isLogPosition) || compareIdentities(identity, stream.identity, 'log') !== 'same')
     return;
-  try {
-    await using reader = await source.reader({
-      pipeline,
-      signal,
-      log,
-      from: { after, identity },
-      isOffset: true,
-    });
+  if (stream.compare(after, start) >= 0) return;
+  async function* read(
+    request: Pick<LogReaderRequest, 'from' | 'isOffset' | 'passesDrops'>,
+  ): AsyncGenerator<OutboxEvent> {
+    await using reader = await source.reader({ pipeline, signal, log, ...request });
     for await (const events of eventsUntil(reader, start, signal))
       yield* events.filter(({ position }) => reader.compare(position, start) <= 0);
+  }
+  try {
+    yield* read({ from: { after, identity }, isOffset: true });
   } catch (error) {
-    if (!(error instanceof StrandlineError) || error.transient) throw error;
+    if (((await source.recovery?.({ pipeline, signal, log }))?.gapOf(error) ?? null) === null) throw error;
+    yield* read({ from: 'earliest', passesDrops: true });
   }
 }

@@ -58,6 +58,8 @@ export interface ReuseCheckParts extends Records {
   readonly isChecked?: (event: OutboxEvent) => boolean;
   /** True for any other event that the pipeline will never read, and so never ask about. */
   readonly isPassed?: (event: OutboxEvent) => boolean;
+  /** Only in a replay. No repair has compared the table with the history since the last gap. */
+  readonly hasOpenGap?: boolean;
 }
 
 /**
@@ -152,8 +154,9 @@ export class ReuseCheck implements IdCheck {
       }
       this.#give(event, insert);
       if (insert.isMoved === true) verdicts.set(event, 'moved');
-      if (inserts.includes(insert)) continue;
-      inserts.push(insert);
+      // A row of the table can fit an insert that was made for it just now, and is not stored yet.
+      if (!inserts.includes(insert)) inserts.push(insert);
+      else if (!isFromTable(event)) continue;
       if (insert.reuse === undefined && insert.isMoved !== true) continue;
       changed.set(nameOf(event), [...inserts]);
       if (isChecked === undefined) await this.#raiseBound(event.table, suspect);
@@ -224,7 +227,7 @@ export class ReuseCheck implements IdCheck {
 
   /** The event's insert, which is `own` or a changed copy unless it is among the earlier ones. Otherwise the stop. */
   #judge(event: OutboxEvent, own: Insert, suspect: Suspect, inserts: Insert[]): Insert | Stop {
-    const { notes, isChecked, isPassed } = this.#parts;
+    const { notes, isChecked, isPassed, hasOpenGap } = this.#parts;
     const answered = notes.all.each(REUSE).filter(([, { table, answer }]) => table === event.table && answer);
     const asNew = answered.findLast(
       ([name, reuse]) => coversAsNew(reuse, event, suspect.id) && !inserts.some(({ by }) => by === name),
@@ -245,7 +248,8 @@ export class ReuseCheck implements IdCheck {
     if (same !== undefined)
       return isSameRecord(same.transaction, own.transaction) ? same : { ...own, reuse: same.reuse };
     const reuse = reuseOf(event, own, inserts);
-    if (isFromTable(event) && repairOf(event.position) !== null) return { ...own, reuse, by: asNew?.[0] };
+    if (isFromTable(event) && (repairOf(event.position) !== null || hasOpenGap === true))
+      return { ...own, reuse, by: asNew?.[0] };
     // A replay's row that equals no insert was updated, unless all of them are gone.
     if (isFromTable(event) && isChecked !== undefined)
       return inserts.findLast(({ isGone }) => isGone !== true) ?? { ...own, reuse };

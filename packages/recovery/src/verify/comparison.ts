@@ -405,6 +405,11 @@ export class Comparison {
     return this.#check?.reused.size === 0;
   }
 
+  /** After `run`: whether a row that fits its record may be a new one all the same. */
+  get suspectsReuse(): boolean {
+    return this.#check !== null && (this.#check.changed.size > 0 || this.#check.unsure !== null);
+  }
+
   /** After `run`: whether the row with this id differs from every record of the id. */
   isChanged(id: string): boolean {
     return this.#check?.changed.has(id) === true;
@@ -538,7 +543,7 @@ export class Comparison {
       found.undeliverable += rows.filter(({ undeliverable }) => undeliverable !== null).length;
       found.missingRows.push(...rows.slice(0, REPORTED_ROWS - found.missingRows.length));
       found.changed += rows.filter(({ changed }) => changed).length;
-      await late.check(rows, this.#check?.counts.oldest);
+      await late.check(rows, this.#check);
       if (rows.length > 0) await onMissing?.(rows);
     }
     return found;

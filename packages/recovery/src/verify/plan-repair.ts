@@ -220,7 +220,7 @@ class Planner {
     await noteGaps(this.#context, compared, at.plan, {
       ...(mayOmitRows && { reaches: await outbox.logEnd() }),
       ...(this.comparison.hasNoReuse && compared.log.gap?.kind !== 'unusable' && { hasNoReuse: true }),
-      ...(compared.report.changed !== undefined && { hasChanged: true }),
+      ...(this.comparison.suspectsReuse && { suspectsReuse: true }),
     });
     if (lacksRows) await this.#plan.noteDeletedRows();
     await parked.place(at, () => this.comparison.scan());
@@ -286,7 +286,7 @@ async function noteGaps(
   { lists, pipeline }: VerifyContext,
   { log, gaps, gapDoubts: doubts, isLate: hasLateRows, hasCheckedRows }: Compared,
   plan: string | null,
-  ofPlan: Pick<GapNote, 'reaches' | 'hasNoReuse' | 'hasChanged'> = {},
+  ofPlan: Pick<GapNote, 'reaches' | 'hasNoReuse' | 'suspectsReuse'> = {},
 ): Promise<void> {
   const notes = await HistoryNotes.read(lists, pipeline);
   // A repair that replaces an unfinished one has the rest of its rows.

@@ -1,7 +1,7 @@
 import type { HistorySpan } from '@strandline/core';
 import { Random } from '@strandline/test-kit/random';
 import { expect, test } from 'vitest';
-import { isChecked, SeenIds } from '../../src/history/seen-ids.js';
+import { hasCheckedLetters, SeenIds } from '../../src/history/seen-ids.js';
 import { IdRuns, integerOf } from '../../src/support/id-runs.js';
 
 const SPAN: HistorySpan = { id: 1, identity: {}, after: '0', through: '9', since: null, obsolete: false };
@@ -55,7 +55,7 @@ test('the history of an earlier release has the highest ids of its source, or ev
   expect([seen.add('a', 7), seen.add('a', 8), seen.add('b', 8)]).toEqual(['unknown', 'new', 'unknown']);
   seen.bound('b', 8);
   expect(seen.add('b', 9)).toBe('new');
-  expect(isChecked(seen.savedIn(SPAN))).toBe(false);
+  expect(hasCheckedLetters(seen.savedIn(SPAN))).toBe(false);
   seen.noteChecked();
-  expect(isChecked(seen.savedIn(SPAN))).toBe(true);
+  expect(hasCheckedLetters(seen.savedIn(SPAN))).toBe(true);
 });

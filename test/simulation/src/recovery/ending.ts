@@ -61,7 +61,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
   const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
   const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));
-  world.isReplayHandlerFixed = world.faults.wasOffsetSet;
+  world.isReplayHandlerFixed = world.faults.wasOffsetSet || oracle.excuses.size > 0;
   const outcome = await replayAll(world, 'none');
   const hasGap = !isVerified || world.wasHistoryOff || lacksPayload;
   const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));
@@ -82,12 +82,16 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   // `repaired` lacks a parked row whose entry is gone.
   const hasExpiredLoss = [...world.faults.lostFromRepair].some((row) => world.mayHaveExpired(row));
   const mayBeForgotten = rows.some((row) => world.mayBeForgotten(row));
+  // An erasure does not explain a row that was gone before it.
+  const wasTruncated = world.rows.some(
+    (row) => !world.discarded.has(row) && world.rows.slice(row.n + 1).some(({ id }) => id === row.id),
+  );
   judge(
     world,
     'the table does not make up for expired events',
     isRebuild ? outcome : await replayAll(world, 'fromTable'),
     () =>
-      exempt('unreplayableRange', deleted.length > 0) ||
+      exempt('unreplayableRange', deleted.length > 0 || wasTruncated) ||
       exempt('unacceptedReformat', isUnaccepted || world.wereTakenForNew) ||
       exempt('expiredLoss', hasExpiredLoss) ||
       exempt('undeletedRow', mayBeForgotten),

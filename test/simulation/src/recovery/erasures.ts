@@ -136,7 +136,9 @@ export class Erasures {
     let before = rows.filter((row) => row.key === key && world.isInTable(row));
     const known = rows.length;
     let listed: readonly Row[] = [];
+    const plan = { isConfirmed: false };
     const review = ({ ids }: EraseReport): void => {
+      plan.isConfirmed = true;
       // A row that was deleted while the list was made need not be on it.
       before = before.filter((row) => world.isInTable(row));
       listed = rows.filter((row) => row.key === key && ids.includes(row.id));
@@ -151,7 +153,7 @@ export class Erasures {
     );
     world.isPruning = false;
     if (outcome.kind !== 'done') {
-      if (listed.length > 0) world.pruneFailedAt = world.clock.now;
+      if (plan.isConfirmed) world.pruneFailedAt = world.clock.now;
       return outcome;
     }
     // The list names ids, and an earlier or later row of the key can have had one of them.

@@ -1,6 +1,7 @@
 import type { HandlerContext, OutboxEvent } from '@strandline/core';
 import { exempt } from '../exemptions.js';
 import type { Row } from './database.js';
+import { isDamaged } from './events.js';
 import { nameOf, PIPELINE } from './oracle.js';
 import type { World } from './world.js';
 
@@ -114,9 +115,21 @@ export class IdempotencyKeys {
   #mayLookNew(row: Row): boolean {
     const world = this.#world;
     return (
-      exempt('unacceptedReformat', world.wereTakenForNew || row.n < world.reformattedBelow) ||
-      exempt('undeletedRow', world.mayBeForgotten(row))
+      exempt(
+        'unacceptedReformat',
+        world.wereTakenForNew || row.n < world.reformattedBelow || world.wasRecordedReformatted(row),
+      ) ||
+      exempt('undeletedRow', world.mayBeForgotten(row)) ||
+      exempt('vagueRecord', this.#hasVagueRecord(row))
     );
+  }
+
+  /** Ids have come again, and the row was recorded without its key, or has been forgotten. */
+  #hasVagueRecord(row: Row): boolean {
+    const world = this.#world;
+    const isExpired = world.scenario.setup.expires && !world.isRecorded(row);
+    const isVague = row.wasReadKeyless === true || (isExpired && (isDamaged(row) || !world.isInTable(row)));
+    return isVague && world.rows.some((one) => world.hasOldId(one));
   }
 
   /** Only a replay has had it, which cannot know the ids before a gap or a failover. What the pipeline stores of the row later may have another key. */

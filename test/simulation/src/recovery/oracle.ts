@@ -55,6 +55,7 @@ export interface Facts {
   letterOf(row: Row): 'waiting' | 'repaired' | 'skipped' | null;
   isDeadLetterOfNeighbour(row: Row): boolean;
   isInTable(row: Row): boolean;
+  isRecorded(row: Row): boolean;
   /** The log still has it, or an unfinished repair may deliver it. */
   isComing(row: Row): boolean;
   /** The application deletes its rows as a rule, or a row of the history is gone. */
@@ -86,6 +87,7 @@ export class Oracle {
   /** Rows below this number were committed, or may have been read, while the history was off. */
   unrecordedBelow = 0;
   readonly #facts: Facts;
+  readonly #passed = new Set<Row>();
   readonly #handedOver = new Set<Row>();
   /** The other rows with the excuse `accepted` have left no trace. */
   readonly #acceptedByOperator = new Set<Row>();
@@ -161,6 +163,7 @@ export class Oracle {
 
   /** An operator's command may pass over these rows, or undo part of their redelivery. */
   passed(rows: readonly Row[]): void {
+    for (const row of rows) this.#passed.add(row);
     for (const row of rows) if (this.excuses.get(row) !== 'accepted') this.excuses.set(row, 'passed');
   }
 
@@ -236,6 +239,8 @@ export class Oracle {
       this.#facts.hasNeighbour && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row);
     if (isAwaited) this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
     if (hasRead(PIPELINE) || this.#facts.letterOf(row) !== null || !this.#isJudged(row, exempt)) return;
+    // A pruner without a history knows nothing of a loss that was reported before.
+    if (exempt('beforeHistory', this.excuses.get(row) === 'declared' && row.n < this.unrecordedBelow)) return;
     this.broken('prune deletes an unread row', nameOf(row));
   }
 
@@ -283,6 +288,9 @@ export class Oracle {
     const excuse = this.excuses.get(row);
     if (excuse === 'passed')
       return this.#facts.isInTable(row) && !accepts('beforeHistory', row.n < this.unrecordedBelow);
+    // A later doubt does not bring back the record of a row that was passed over without a history.
+    if (excuse === 'declared')
+      return !accepts('beforeHistory', row.n < this.unrecordedBelow && this.#passed.has(row));
     return excuse !== 'accepted' || (this.#acceptedByOperator.has(row) && !accepts('acceptedLoss', true));
   }
 
@@ -291,7 +299,11 @@ export class Oracle {
   }
 
   #isDeletedWithoutTrace(row: Row, accepts: typeof exempt): boolean {
-    return accepts('deletedWithoutTrace', !this.#facts.isInTable(row) && !this.#facts.showsDeletions());
+    const facts = this.#facts;
+    return accepts(
+      'deletedWithoutTrace',
+      !facts.isInTable(row) && !facts.isRecorded(row) && !facts.showsDeletions(),
+    );
   }
 
   #kindOf(row: Row): string {

@@ -183,4 +183,36 @@ export const reusedIds: readonly Found[] = [
     name: 'the expired record of one dead letter passed for that of another with its id',
     scenario: recoveryScenarioOf(900904850),
   },
+  {
+    name: 'a repair that could compare no row took a new one for a dead letter without a key',
+    scenario: recoveryScenarioOf(901006254),
+  },
+  {
+    name: 'a later repair took a new row for a dead letter without a key',
+    scenario: recoveryScenarioOf(901001316),
+  },
+  {
+    name: 'a replay took a repaired event for the forgotten one with its id',
+    scenario: recoveryScenarioOf(901009645),
+  },
+  {
+    name: 'a replay took an event of a gap for a later one that was forgotten',
+    scenario: recoveryScenarioOf(910000538),
+  },
+  {
+    name: 'a replay from the table gave a skipped row the key of an earlier event',
+    scenario: recoveryScenarioOf(910003358),
+  },
+  {
+    name: 'a third repair did not find the new key of its row',
+    scenario: recoveryScenarioOf(911017122),
+  },
+  {
+    name: 'a settled row had the id of a held event, and a repair repeated it last',
+    scenario: recoveryScenarioOf(901002686),
+  },
+  {
+    name: 'a repair repeats a corrected row whose dead letter has a reused id and no key',
+    scenario: recoveryScenarioOf(910002297),
+  },
 ];
