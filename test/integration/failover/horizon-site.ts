@@ -77,6 +77,7 @@ export class Site extends Deployment {
   readonly #bothWays = compareBothWays({ Comparison, HORIZON_SCHEDULE, ORDER_EVIDENCE }, (outcome) =>
     this.outcomes.push(outcome),
   );
+  readonly #host: Host;
   readonly #ids: Ids;
   readonly #commits: (() => Promise<unknown>)[] = [];
   /** The numbers of the ids that `row` has given out. */
@@ -88,7 +89,7 @@ export class Site extends Deployment {
 
   /** @param older the rows before the first start */
   static async on(host: Host, ids: Ids, older = 0): Promise<Site> {
-    const site = new Site(ids);
+    const site = new Site(host, ids);
     await site.install(
       host.server,
       `create table outbox (${COLUMNS[ids]}) partition by list (id); create table rest partition of outbox default`,
@@ -101,8 +102,9 @@ export class Site extends Deployment {
     return site;
   }
 
-  private constructor(ids: Ids) {
+  private constructor(host: Host, ids: Ids) {
     super();
+    this.#host = host;
     this.#ids = ids;
     const snapshotOrder = [ids === 'uuid' ? 'created_at' : 'id'];
     this.options = { ...this.options, outbox: { ...MAPPING, snapshotOrder } };
@@ -211,6 +213,11 @@ export class Site extends Deployment {
     await this.commit();
     await super[Symbol.asyncDispose]();
     this.#bothWays[Symbol.dispose]();
+    // Each later copy of the server would have this database too, and deleting those gigabytes outlasts the suite's last hook.
+    await this.until(
+      'select where not exists (select from pg_replication_slots where database = current_database())',
+    );
+    await run(this.#host.server.url, `drop database ${this.name} with (force)`);
   }
 
   /** An update may have added to a payload. */

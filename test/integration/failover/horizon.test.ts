@@ -102,6 +102,13 @@ describe.each(['serial', 'uuid'] as const)('with %s ids', (ids) => {
     },
   );
 
+  test('an updated row that is older than the history is left to the whole comparison', async () => {
+    await using site = await Site.on(host, ids, 3);
+    await site.check();
+    expect((await afterLostSlot(site, () => CHANGES.update(site)))?.message).toContain('repair was refused');
+    expect(new Set(site.outcomes)).toEqual(new Set(['whole']));
+  });
+
   test('an attached partition is noticed, also if an old row is deleted for each of its rows', async () => {
     await using site = await Site.on(host, ids, 2);
     const attach = await site.stage();

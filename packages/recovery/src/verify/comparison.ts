@@ -34,7 +34,7 @@ import { NoShortcut, readSetting } from './horizon.js';
 import { IdTypes } from './id-types.js';
 import { LateRows } from './late-rows.js';
 import { recordOfLetter, waitingLetters } from './parked-keys.js';
-import { RecentRows } from './recent-rows.js';
+import { RecentRows, requireUnchanged } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck, wholeHistory } from './row-check.js';
@@ -259,6 +259,8 @@ export class Comparison {
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     await this.#check?.checkOthers((await waitingLetters(context)).map(recordOfLetter));
     const hasOtherSample = (await this.#check?.checkOthers(earlier.flatMap(sampleOf))) === true;
+    // The horizon counts the baseline's rows as checked without reading them, so it cannot list a changed one.
+    if (this.#recentRows !== null && this.#check !== null) requireUnchanged(this.#check);
     const baseline = this.#recentRows === null ? await this.#addBaseline() : earlier;
     const isBaselineUnsure =
       hasGap && (hasOtherSample || baseline.some(({ mayHaveUnread }) => mayHaveUnread));
