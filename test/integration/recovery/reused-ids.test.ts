@@ -72,6 +72,8 @@ describe.each(databaseKinds)('on %s', (kind) => {
     // Neither a restart nor the acceptance of other doubts gets past it.
     expect(await stage.define().verify({ accept: true })).toMatchObject({
       verdict: 'unknown',
+      delivered: 0,
+      pending: 5,
       doubts: [{ code: 'reused-ids' }],
       remedy: expect.stringMatching(/--accept-reused[^]*setup --reset/) as string,
     });
@@ -79,6 +81,8 @@ describe.each(databaseKinds)('on %s', (kind) => {
 
     expect(await stage.define().verify({ acceptReused: 'new' })).toMatchObject({
       verdict: 'complete',
+      delivered: 0,
+      pending: 5,
       accepted: [
         { code: 'reused-ids', problem: expect.stringContaining('the ids up to 4 under new') as string },
       ],

@@ -63,7 +63,7 @@ function forChanged({ changed }: VerifyReport, repair: Remedy): Remedy {
 }
 
 /**
- * Adds the stops at reused ids that no operator has answered. A comparison takes such a row for the earlier event.
+ * Adds the stops at reused ids that no operator has answered. A comparison counts such a row as pending.
  *
  * @param report has its advice already
  */

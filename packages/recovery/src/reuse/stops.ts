@@ -5,6 +5,7 @@ import {
   resetting,
   strandline,
   type HistoryEntry,
+  type IdListStore,
   type OutboxEvent,
   type RememberedId,
   type Remedy,
@@ -60,6 +61,17 @@ export async function openReuses(config: PipelineConfig): Promise<PipelineError[
   const { name: pipeline } = config;
   const reuses = (await Ledger.read(listsOf(config), pipeline)).each(REUSE);
   return reuses.flatMap(([, reuse]) => (reuse.answer === undefined ? idsReused(reuse, pipeline) : []));
+}
+
+/** Whether the pipeline has ever stopped at an id that a new row may have. */
+export async function hasReusedIds({
+  lists,
+  pipeline,
+}: {
+  readonly lists: IdListStore;
+  readonly pipeline: string;
+}): Promise<boolean> {
+  return (await Ledger.read(lists, pipeline)).each(REUSE).some(([, { answer }]) => answer?.is !== 'moved');
 }
 
 /**

@@ -18,6 +18,7 @@ import { Timeline } from '../history/timeline.js';
 import { acceptRows, idsOf, sampleOf, type BaselineList } from '../repair/baseline.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
+import { hasReusedIds } from '../reuse/stops.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { distinct, openGaps, type OpenGap } from '../coverage/gaps.js';
@@ -192,10 +193,13 @@ export class Comparison {
   async #read(restarted: Restarted | undefined): Promise<Read> {
     const context = this.#context;
     const rowTypes = new IdTypes();
-    const onIds: OnIds = (ids, state) => this.#join.addKnown(state, ids);
     // Fail early if there is no usable offset or baseline, to save a useless scan. Both are checked again below.
     await loadOffset(context);
     const earlier = await loadBaseline(context);
+    // An id of the unread log that is also recorded has usually just been delivered. After a reuse it may be a new row's.
+    const isReused = await hasReusedIds(context);
+    const onIds: OnIds = (ids, state) =>
+      this.#join.addKnown(isReused && state === 'pending' ? 'due' : state, ids);
     const boundaries = await applyBoundaries(context.outbox, context.lists, context.pipeline);
     const { found, counts } = await searchRows(context, this.#join, {
       rows: this.#recentRows?.scan() ?? this.scan(),
