@@ -60,7 +60,7 @@ function isEarlierMove(
   return isMove && isLogPosition(watermark) && recordsOf(identity).movedFrom === undefined;
 }
 
-/** `saveMove` first writes a lost offset again, so its reset replaces one. */
+/** `saveMove` first writes a lost offset again, so its reset replaces one, which it marks. */
 function isEarlierReset({ offset, resetEpoch }: ReplacedOffset): boolean {
-  return offset === null && resetEpoch !== undefined;
+  return resetEpoch !== undefined && recordsOf(offset?.identity ?? {}).movedFrom === undefined;
 }

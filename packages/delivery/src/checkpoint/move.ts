@@ -1,6 +1,6 @@
 import type { Offset, OffsetChange } from '@strandline/core';
 import { storedAs } from '../config/config.js';
-import { NO_CHECKPOINT, withRecords } from '../support/progress.js';
+import { checkpointId, hadCheckpoint, NO_CHECKPOINT, withRecords } from '../support/progress.js';
 import { checkpointEpoch, checkpointsOf, loadProgress, type ProgressConfig } from './progress.js';
 
 /*
@@ -24,7 +24,14 @@ export async function saveMove(
   if (current === 'changed') return current;
   const movedFrom = checkpoints && (owner?.checkpoint?.id ?? NO_CHECKPOINT);
   const change = by && { ...by, identity: withRecords(by.identity, { movedFrom }) };
-  return config.offsets.replace(storedAs(config), current, change);
+  const replaced = current && by === null && movedFrom !== undefined ? asReset(current) : current;
+  return config.offsets.replace(storedAs(config), replaced, change);
+}
+
+/** A reset leaves only the offset that it has replaced, so that one shows which release has made it. See `earlier-move.ts`. */
+function asReset(offset: Offset): Offset {
+  const movedFrom = hadCheckpoint(offset.identity) ? checkpointId(0, 0) : NO_CHECKPOINT;
+  return { ...offset, identity: withRecords(offset.identity, { movedFrom }) };
 }
 
 /**

@@ -19,7 +19,10 @@ import { decodePosition, type DecodedPosition } from './position.js';
 export interface Records {
   /** The id of the checkpoint that the offset relies on. An offset that an operator, a repair or an older release saved has none. */
   readonly checkpoint?: string | undefined;
-  /** In an offset that a move has saved: the checkpoint that the SQL store had then, or `NO_CHECKPOINT`. A move of 0.7.0 lacks it. */
+  /**
+   * In an offset that a move has saved: the checkpoint that the SQL store had then, or `NO_CHECKPOINT`. One that a reset has replaced
+   * has it too. A move or reset of 0.7.0 lacks it.
+   */
   readonly movedFrom?: string | undefined;
   /** The events that have settled since the checkpoint. */
   readonly ahead?: Ahead | undefined;

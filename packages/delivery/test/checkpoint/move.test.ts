@@ -136,6 +136,11 @@ test.each<[string, readonly Act[], string]>([
   ['a reset in an emptied store', [...RUNS, losesOffsets, resets], '99'],
   ['a move after a reset', [...RUNS, resets, moves('30')], '30'],
   ['a restore of a reset that was applied', OLD_RESET, '150'],
+  [
+    'a restore of a reset before the first checkpoint',
+    [claim, resets, backsUp, ...RUNS, restoresOffsets],
+    '20',
+  ],
   ['that restore, and a new reset', [...OLD_RESET, resets], '99'],
   ['a move by 0.7.0', [...RUNS, movesAs070('30')], '30'],
   ['a move by 0.7.0 before the first start', [movesAs070('5')], '5'],
@@ -164,6 +169,11 @@ test.each<[string, readonly Act[], RegExp]>([
     'a move by 0.7.0 in a restored store',
     [runsTo('1'), backsUp, ...RUNS, restoresOffsets, movesAs070('5')],
     /set 20`[^]*set 5`/,
+  ],
+  [
+    'a reset by 0.7.0 in a restored store',
+    [runsTo('1'), backsUp, ...RUNS, restoresOffsets, movesAs070(null)],
+    /set 20`[^]*offsets reset`/,
   ],
   ['a move, and a lost SQL store', [...RUNS, moves('30'), losesSqlStore], /has no record/],
   ['a move by 0.7.0, and a lost SQL store', [...RUNS, movesAs070('30'), losesSqlStore], /has no record/],
