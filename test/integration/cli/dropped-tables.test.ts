@@ -130,7 +130,10 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
 
   test('the first remedy for a dropped store delivers the parked events from the table', async () => {
     const { ends, setUp, runTo, seen } = await withLostStore('repaired');
-    expect(await setUp(1)).toMatch(/lost, for good: run `strandline verify --repair[^]*offsets set/);
+    expect(await ends(1, 'run', ...DOTENV)).toMatch(
+      /lost, for good: .*`strandline setup .*`strandline verify --repair[^]*rows again: .*`strandline setup .*offsets set/,
+    );
+    await setUp(1);
     expect(await ends(1, 'verify', '--repair', ...DOTENV)).toContain('delivers every row of the table');
     await ends(1, 'run', ...DOTENV);
     expect(await ends(5, 'verify', '--repair', '--yes', ...DOTENV)).toContain('rows had been deleted');
@@ -142,7 +145,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
 
   test('a move of the offset that no start has applied does not hide a dropped store', async () => {
     const { ends, setUp, runTo, seen } = await withLostStore('moved', ['set', 'now']);
-    expect(await setUp(1)).toContain('lost, for good: run `strandline verify --repair');
+    expect(await setUp(1)).toMatch(/lost, for good: .*`strandline verify --repair/);
     await ends(1, 'run', ...DOTENV);
     await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
     await runTo('4');
@@ -213,6 +216,24 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 240
     await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
     expect(seen()).toBe('123');
   });
+
+  test.runIf(isPostgres).each(['unpublished', 'published'])(
+    'the remedy of a start brings back the grant on a recreated outbox that is %s',
+    async (name) => {
+      const { as, ends, write, setUp, runTo, seen } = await projecting(name);
+      await write('1');
+      await runTo('1');
+      await as(undefined, ...recreate, insert.replace('paid', '2'));
+      if (name === 'published')
+        await as(undefined, 'alter publication strandline_shop add table strandline_outbox');
+      expect(await ends(1, 'run', ...DOTENV)).toMatch(
+        /dropped its outbox: run `strandline setup .*`strandline verify --repair/,
+      );
+      await setUp(1);
+      await ends(5, 'verify', '--repair', '--yes', ...DOTENV);
+      expect(seen()).toBe('12');
+    },
+  );
 
   test('the repair delivers the log of an outbox that was recreated twice', async () => {
     const { as, ends, write, setUp, runTo, seen } = await projecting('twice');

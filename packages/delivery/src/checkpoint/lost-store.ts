@@ -30,6 +30,9 @@ interface Stores {
 
 const LOST = 'only the store was lost, for good';
 
+/** The pipeline's role may create the store's tables, but not their schema. */
+const CREATE_STORE: Remedy = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}, unless it has printed this. It creates the store again, and repeats this question. Then`;
+
 /** The remedy that keeps the dead letters of a lost store, and what any other gives up. */
 export const DELIVER_AGAIN: Remedy = advise`run ${strandline('verify', '--repair')}, which delivers every row of the table again, in the order of each key.`;
 export const PARKED_EVENTS =
@@ -55,6 +58,7 @@ export function lostStoreError(
     deadLetters?.idLists !== undefined &&
     deadLetters.history !== undefined;
   const giveUp = joined([
+    CREATE_STORE,
     givingUp(advise`run ${strandline('offsets', 'set', position)}.`, PARKED_EVENTS + planned),
     ...(canVerify ? [advise`Confirm that with ${strandline('verify', '--accept')}.`] : []),
   ]);
@@ -69,7 +73,14 @@ export function lostStoreError(
         ? [MOVED_HERE, bringStoreAlong(stores, saved)]
         : ['it is elsewhere', 'correct deadLetters.'],
       ['it was emptied or went back, and a newer backup exists', 'restore that backup.'],
-      ...(canVerify ? [[LOST, isLogPosition(position) ? DELIVER_AGAIN : snapshotAgain(name)] as const] : []),
+      ...(canVerify
+        ? [
+            [
+              LOST,
+              isLogPosition(position) ? joined([CREATE_STORE, DELIVER_AGAIN]) : snapshotAgain(name),
+            ] as const,
+          ]
+        : []),
       ...(databaseOf(source) === undefined ? [] : [[COPY, resetting(name)] as const]),
       ...further,
       [canVerify ? 'it was lost, and the handler must not get the rows again' : LOST, giveUp],

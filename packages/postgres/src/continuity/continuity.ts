@@ -202,7 +202,7 @@ async function checkCoverage(
     return true;
   }
   // The log may well be complete, but the dead letters are those of data that no longer exists, and would hold back the new rows.
-  if (wasReplaced(from, session) && (await findRecreated(sql, before)) === 'schema') {
+  if (wasReplaced(from, session) && (await findRecreated(sql, before))?.what === 'schema') {
     const { completeTo } = await auditLog(request, { ...audit, isFormerOnly: true, seek: 'unpublished' });
     onGap(
       'PG_PUBLICATION_CHANGED',

@@ -64,7 +64,7 @@ async function findBehindGaps(
   }
   if (from === lsn) return null;
   // The check stops at a dropped schema wherever it begins, and the repair is the answer to that stop.
-  const isReset = (await findRecreated(sql, saved.identity)) === 'schema';
+  const isReset = (await findRecreated(sql, saved.identity))?.what === 'schema';
   const identity = { ...saved.identity, ...(isReset && { tableOid: session.identity.tableOid }) };
   const resume = { identity, watermark: logPosition(from, 0), completed: [] };
   return { resume, isComplete: false, isBehindGap: true };

@@ -4,7 +4,6 @@ import {
   gapRemedy,
   gapWaysOf,
   droppedOrCopied,
-  remedyOf,
   strandline,
   type OpenRequest,
   type Remedy,
@@ -14,7 +13,8 @@ import { PostgresSourceError } from '../config/errors.js';
 import { withSession } from '../connection/connection.js';
 import type { SessionRequest } from '../continuity/session-request.js';
 
-const RESTORED = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}, which brings back the grants and the publication. Then run ${strandline('verify', '--repair')}, which delivers the missing rows.`;
+const SET_UP = advise`run ${strandline('setup')}, ${AS_ADMINISTRATOR}, which brings back the grants and the publication. Then`;
+const REPAIR = advise`run ${strandline('verify', '--repair')}, which delivers the missing rows.`;
 
 /**
  * Finds the cause behind the error of a start or a stream. A schema that was dropped and created again, for example, first shows as a missing
@@ -34,14 +34,14 @@ export async function explainRefusal(
     .catch(() => null);
   if (recreated === null) return error;
   const ways = gapWaysOf(error);
-  const around = (steps: Remedy): Remedy => droppedOrCopied(open.pipeline, steps);
-  const own = { ...remedyOf(error), remedy: remedy.charAt(0).toLowerCase() + remedy.slice(1) };
+  // A migration may have published the new table without granting it.
+  const isSetUp = ways !== undefined && recreated.isReadable;
+  const around = (steps: Remedy): Remedy =>
+    droppedOrCopied(open.pipeline, isSetUp ? steps : advise`${SET_UP} ${steps}`);
   return new PostgresSourceError(
     code,
-    `${message.replace(remedy, '')}The outbox's ${recreated} was dropped and created again.`,
-    ways === undefined
-      ? around(recreated === 'schema' ? RESTORED : own)
-      : gapRemedy({ reread: ways.reread, around }),
+    `${message.replace(remedy, '')}The outbox's ${recreated.what} was dropped and created again.`,
+    ways === undefined ? around(REPAIR) : gapRemedy({ reread: ways.reread, around }),
     { position, cause },
   );
 }

@@ -88,7 +88,15 @@ export async function answer(service: Service, question: StrandlineError): Promi
     if (args.includes('--accept')) await mustAwaitAcceptance(service);
     const error = await command(service, (client) => perform(service, client, args));
     const isOvertaken = keepsRestarting && error?.code === 'PIPELINE_RUNNING';
-    if (error !== null && !isOvertaken)
+    // A set-up without flags only creates a lost store again. It must not answer the question.
+    if (
+      question.code === 'PIPELINE_STORE_BEHIND' &&
+      args[0] === 'setup' &&
+      text.includes('repeats this question')
+    ) {
+      if (error?.code !== question.code)
+        world.broken('a set-up passes a lost store', error?.message ?? service.name);
+    } else if (error !== null && !isOvertaken)
       world.broken('a printed command fails', `${args.join(' ')}: ${error.message}`);
   }
   [service.truth, service.question] = [null, null];
