@@ -33,7 +33,7 @@ export type {
 } from './replay/report/replay.js';
 export { tail, type TailOptions } from './replay/tail.js';
 export type { NamedCount } from './replay/report/tally.js';
-export { checkTarget, resolveTarget, startOf, targetOf } from './replay/request/targets.js';
+export { checkTarget, resolveTarget, startOf, targetOf, timeWarningAt } from './replay/request/targets.js';
 export { parseTime, requireTime, TIME_EXAMPLES } from './replay/request/time.js';
 export type { ReplayPlan } from './replay/request/plan.js';
 export { Replays } from './replays.js';

@@ -24,12 +24,14 @@ import {
   parseRebuildOptions,
   parseReplayOptions,
   takesHolds,
+  type LogTarget,
   type RebuildOptions,
   type ReplayOptions,
   type ReplayRequest,
 } from './replay/request/options.js';
 import { termsOf, underPlan } from './replay/request/plan-terms.js';
 import { refuseRepeats, refuseUncleared } from './replay/request/refusals.js';
+import { targetOf } from './replay/request/targets.js';
 import { withPlannedRows } from './replay/reading/planned-rows.js';
 import { ReplayRecovery } from './replay/recovery.js';
 import { previewOf, type Replay, type ReplayPreview } from './replay/report/replay.js';
@@ -166,10 +168,11 @@ export class Replays {
     if (!isPartial(asked)) refuseRepeats(asked, this.#config, false);
     const log = this.#log.child({ replay: request.name });
     const inbox = await this.#inboxOf(request, log);
+    const risks = olderStateWarnings(request, inbox?.coverage === 'all');
     if (request.keys !== undefined || inbox !== null) {
       const summary = await (await this.#start(request, false)).finished;
       return {
-        ...previewOf(summary, this.#config, []),
+        ...previewOf(summary, this.#config, risks),
         complete: summary.complete,
         ...(summary.inbox && { inbox: summary.inbox }),
       };
@@ -180,7 +183,7 @@ export class Replays {
       async (opened) => {
         await opened.reader.close();
         const omissions = [...opened.omissions, ...(await doubts.load()).map(({ problem }) => problem)];
-        return previewOf({ ...opened, omissions }, this.#config, []);
+        return previewOf({ ...opened, omissions }, this.#config, risks);
       },
     );
     const end = (): void => {
@@ -247,7 +250,7 @@ export class Replays {
       throw error;
     }
     await doubts.load();
-    const risks = inbox?.coverage === 'all' ? [] : olderStateWarnings(request);
+    const risks = olderStateWarnings(request, inbox?.coverage === 'all');
     if (!request.dryRun) for (const risk of risks) logWarning(log, risk);
     const preview = previewOf(opened, this.#config, [...risks, ...notesOf(request, this.#config)]);
     if (!preview.complete)
@@ -275,11 +278,17 @@ export class Replays {
   /** The readers add further doubts. */
   async #doubtsOf({ from }: ReplayRequest, log: Logger): Promise<LogDoubts> {
     const doubts = new LogDoubts(this.#config);
-    const { name: pipeline, source } = this.#config;
-    if (typeof from === 'string' || !('time' in from) || databaseOf(source) === undefined) return doubts;
-    const { timeWarning } = await source.inspect({ pipeline, signal: this.#closing.signal, log });
-    if (timeWarning !== undefined) doubts.note({ name: 'commit times', problem: timeWarning, remedy: '' });
+    const problem = typeof from === 'string' ? undefined : await this.#timeWarningAt(from, log);
+    if (problem !== undefined) doubts.note({ name: 'commit times', problem, remedy: '' });
     return doubts;
+  }
+
+  async #timeWarningAt(from: LogTarget, log: Logger): Promise<string | undefined> {
+    const { name: pipeline, source, offsets } = this.#config;
+    const bookmark = 'bookmark' in from ? await offsets.bookmarks.get(pipeline, from.bookmark) : null;
+    if (bookmark !== null) return targetOf(bookmark).timeWarning;
+    if (!('time' in from) || databaseOf(source) === undefined) return undefined;
+    return (await source.inspect({ pipeline, signal: this.#closing.signal, log })).timeWarning;
   }
 
   #configFor({ isLive }: ReplayRequest, log: Logger, ended: AbortSignal, doubts: LogDoubts): PipelineConfig {

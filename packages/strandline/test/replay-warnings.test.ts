@@ -231,6 +231,7 @@ test('a replay that can leave a key in an older state says so in its plan and it
   const shop = await Shop.after({ handle: () => undefined, handlers: { other: () => undefined } });
   const older = [expect.stringContaining('can end in an older state') as string];
   for (const range of [{ type: 'paid' }, { to: { position: '1' } }]) {
+    expect((await shop.pipeline.previewReplay({ from: 'earliest', ...range })).warnings).toEqual(older);
     expect((await shop.replay({ ...range, dryRun: true })).warnings).toEqual(older);
     expect((await shop.replay(range)).warnings).toEqual(older);
     expect((await shop.replay({ ...range, handler: 'other' })).warnings).toBeUndefined();

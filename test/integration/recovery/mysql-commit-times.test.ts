@@ -8,6 +8,7 @@ import {
   mysql,
   PermanentError,
   type Pipeline,
+  type PipelineOptions,
   type ReplayOptions,
 } from 'strandline';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -117,15 +118,19 @@ test('only a server that does not log such a commit warns of it', async () => {
 });
 
 /** Defines one pipeline anew at each call. */
-function definer({ url }: { url: string }, handle: (event: OutboxEvent) => unknown): () => Pipeline {
+function definer(
+  { url }: { url: string },
+  handle: (event: OutboxEvent) => unknown,
+): (options?: Partial<Pick<PipelineOptions, 'name' | 'startFrom'>>) => Pipeline {
   const storage = new Map<string, Offset>();
-  return () =>
+  return (options) =>
     definePipeline({
       name: 'times',
       source: mysql({ url, outbox: { table: 'outbox', id: 'id', key: 'key' } }),
       offsets: memoryOffsets({ storage }),
       log: new TestLog(),
       handle,
+      ...options,
     });
 }
 
@@ -147,12 +152,42 @@ test('a replay or a move from a time is in doubt on such a server, and one from 
     omissions: [expect.stringContaining('choose a time before it began')],
   });
   expect(await replay({ position: handled[0]?.position ?? '' })).toMatchObject({ complete: true });
+  await pipeline.bookmarks.create('then', { time });
+  await pipeline.bookmarks.create('copy', { bookmark: 'then' });
+  await pipeline.bookmarks.create('exact');
+  for (const bookmark of ['then', 'copy'])
+    expect(await replay({ bookmark })).toMatchObject({
+      complete: false,
+      omissions: [expect.stringContaining('choose a time before it began')],
+    });
+  expect(await replay({ bookmark: 'exact' })).toMatchObject({ complete: true });
   await pipeline.stop();
   await using stopped = define();
   const reviewed: (string | undefined)[] = [];
-  for (const target of [{ time }, { position: handled[0]?.position ?? '' }])
+  for (const target of [{ time }, { bookmark: 'then' }, { position: handled[0]?.position ?? '' }])
     await stopped.offset.set(target, ({ timeWarning }) => reviewed.push(timeWarning));
-  expect(reviewed).toEqual([expect.stringContaining('choose a time before it began'), undefined]);
+  const doubt: unknown = expect.stringContaining('choose a time before it began');
+  expect(reviewed).toEqual([doubt, doubt, undefined]);
+});
+
+test('startFrom stops at a time on such a server', async () => {
+  await using old = await startMariadb({ version: '10.11' });
+  await using db = await outboxDatabase('mariadb', old.url);
+  const handled: OutboxEvent[] = [];
+  const define = definer(db, (event) => handled.push(event));
+  await using first = define();
+  await first.start();
+  const time = await nextSecond(db);
+  await insert(db.pool, 'later');
+  await waitUntil('it is handled', () => handled.length === 1);
+  await first.stop();
+  const startFrom = { pipeline: 'times', at: { time } };
+  await using refused = define({ name: 'second', startFrom });
+  await expect(refused.start()).rejects.toThrow(/choose a time before it began[^]*allowIncomplete/);
+  await using allowed = define({ name: 'second', startFrom: { ...startFrom, allowIncomplete: true } });
+  await allowed.start();
+  await waitUntil('it is handled again', () => handled.length === 2);
+  expect(allowed.status().startFrom).toMatchObject({ complete: false });
 });
 
 test('a move to a time is in doubt if a later XA transaction was prepared in a purged file', async () => {

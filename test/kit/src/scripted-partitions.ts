@@ -33,6 +33,8 @@ function numberIn(position: Position, partition: number): number {
 
 /** A partitioned log in memory, with its consumer group. A partition is reassigned only after its owner has given it up. */
 export class ScriptedPartitions {
+  /** A reader from an earlier time may lack events. */
+  retainedSince = '';
   readonly log: OutboxEvent[][];
   /** The owner of each partition. */
   readonly owners = new Map<number, ScriptedMember>();
@@ -216,7 +218,11 @@ class ScriptedPartition implements Source {
       const first = events.findIndex(({ transaction }) => transaction.commitTime >= from.time);
       return first < 0 ? events.length : first;
     })();
-    return Promise.resolve(new PartitionReader(member.group, number, start, signal));
+    const mayLackEarlier =
+      typeof from === 'object' && 'time' in from && from.time < member.group.retainedSince;
+    return Promise.resolve(
+      Object.assign(new PartitionReader(member.group, number, start, signal), { mayLackEarlier }),
+    );
   }
 
   inspect(): Promise<LogState> {

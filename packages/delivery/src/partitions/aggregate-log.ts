@@ -114,12 +114,14 @@ class AggregateState implements LogState {
 export class AggregateReader implements LogReader {
   readonly identity: SourceIdentity;
   readonly start: Position;
+  readonly mayLackEarlier: boolean;
   readonly #readers: ReadonlyMap<number, LogReader>;
 
   constructor(readers: ReadonlyMap<number, LogReader>) {
     this.#readers = readers;
     this.identity = aggregateIdentity(mapValues(readers, ({ identity }) => identity));
     this.start = joinPositions(mapValues(readers, ({ start }) => start));
+    this.mayLackEarlier = readers.values().some(({ mayLackEarlier }) => mayLackEarlier === true);
   }
 
   async *read(options?: ReadOptions): AsyncGenerator<SourceBatch> {

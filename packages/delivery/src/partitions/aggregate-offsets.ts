@@ -148,10 +148,12 @@ export class AggregateOffsets implements PipelineOffsets {
     if (named === null || named.size >= (await this.#options.partitions())) return bookmark;
     const { earliest, identity } = await this.#options.inspect();
     const positions = new Map([...(earliest === null ? [] : (splitPosition(earliest) ?? [])), ...named]);
+    const { timeWarning } = bookmark.identity;
+    const doubt = timeWarning === undefined ? {} : { timeWarning };
     const identities = new Map(
       [...positions.keys()].map((partition): [number, SourceIdentity] => [
         partition,
-        identityIn(named.has(partition) ? bookmark.identity : identity, partition),
+        identityIn(named.has(partition) ? bookmark.identity : { ...doubt, ...identity }, partition),
       ]),
     );
     return { ...bookmark, position: joinPositions(positions), identity: aggregateIdentity(identities) };

@@ -16,6 +16,7 @@ import {
   saveBacklog,
   startOf,
   targetOf,
+  timeWarningAt,
   type LogTarget,
 } from '@strandline/recovery';
 import {
@@ -80,10 +81,11 @@ export class BookmarkOperations implements BookmarkClient {
     const { name: pipeline, offsets } = this.#context;
     await this.#context.identity.check();
     const point = withInstant(at);
-    const { position, identity } = await unlessStopped(this.#context, async () => {
+    const { position, timeWarning, ...located } = await unlessStopped(this.#context, async () => {
       const state = await inspect(this.#context);
       return stamped(await this.#locate(point, state), state);
     });
+    const identity = { ...located.identity, ...(timeWarning !== undefined && { timeWarning }) };
     const createdAt = new Date().toISOString();
     const bookmark = { name, position, identity, committedAt: null, createdAt };
     if ((await offsets.bookmarks.create(pipeline, bookmark)) === 'created') {
@@ -167,15 +169,16 @@ export class BookmarkOperations implements BookmarkClient {
   /** The history reaches further back than the log. Anything that it cannot judge is left to the log. */
   async #locate(at: LogTarget | 'earliest' | 'now', state: LogState): Promise<LocatedPosition> {
     const recorded = at === 'now' ? null : await this.#recorded(state);
-    if (recorded === null) return locate(at, state, this.#context);
+    if (recorded === null || at === 'now') return locate(at, state, this.#context);
     const found = typeof at === 'string' ? at : await resolveTarget(at, this.#context);
     const start = startOf(found, state);
     if (typeof start === 'object' && 'time' in start && 'problem' in requireTime(start.time))
       return locate(at, state, this.#context);
-    const { position } = await recorded.locate(start);
+    const { position, doubt } = await recorded.locate(start);
+    const timeWarning = doubt ?? timeWarningAt(found, state);
     return state.compare(position, state.head) > 0
       ? locate(at, state, this.#context)
-      : { position, identity: state.identity };
+      : { position, identity: state.identity, timeWarning };
   }
 
   /** The history of a partitioned source is kept for each partition, and a bookmark spans them all. */

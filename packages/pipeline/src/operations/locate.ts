@@ -13,7 +13,7 @@ import { checkTarget, requireTime, resolveTarget, TIME_EXAMPLES, type LogTarget 
 export interface LocatedPosition {
   readonly position: Position;
   readonly identity: SourceIdentity;
-  /** Set for the position of a time, if events that committed later may precede it. */
+  /** Set for the position of a time, or of a bookmark at one, if events that committed later may precede it. */
   readonly timeWarning?: string | undefined;
 }
 
@@ -36,18 +36,18 @@ export async function locate(
   if (target === 'earliest') return { position: earliest(state), identity: state.identity };
   const found = await resolveTarget(target, context);
   if ('time' in found) return atTime(found.time, state, context);
-  const { position, identity = state.identity } = found;
+  const { position, identity = state.identity, timeWarning } = found;
   await mustBeReachable({ position, identity }, state, context);
-  return { position, identity };
+  return { position, identity, timeWarning };
 }
 
 /** A position of the present log in the form to save. */
 export async function stamped(
-  { position, identity }: LocatedPosition,
+  { position, identity, timeWarning }: LocatedPosition,
   state: LogState,
 ): Promise<LocatedPosition> {
   const { takenAt: _takenAt, ...ofLog } = identity;
-  return { position: (await state.stamp?.(position)) ?? position, identity: ofLog };
+  return { position: (await state.stamp?.(position)) ?? position, identity: ofLog, timeWarning };
 }
 
 /** Throws `PIPELINE_POSITION`, and the source's error for a position of another log. */

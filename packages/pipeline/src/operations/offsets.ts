@@ -151,8 +151,10 @@ export class OffsetOperations implements OffsetClient {
     await this.#mayReplace(options);
     const read = await this.#load();
     const state = await this.#trustedLog();
-    const { timeWarning, ...located } = await locate(target, state, this.#context);
-    const { position, identity } = await stamped(located, state);
+    const { position, identity, timeWarning } = await stamped(
+      await locate(target, state, this.#context),
+      state,
+    );
     // A partition may be at its earliest position already, with the dead letters of a lost store among its ranges.
     const isWhole = target === 'earliest' && this.#config.partitioned !== undefined;
     const settled = read === null || isWhole ? null : await withSettledAhead(this.#config, read);

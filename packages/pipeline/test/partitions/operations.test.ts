@@ -320,6 +320,16 @@ describe('the bookmarks of a partitioned pipeline', () => {
     expect(await pipeline.bookmarks.delete('before')).toBe(true);
   });
 
+  it('keep the doubt of a time that the log may no longer reach, also with a new partition', async () => {
+    const { pipeline } = harness.process();
+    harness.group.retainedSince = '2026-01-02';
+    await pipeline.bookmarks.create('old', { time: '2026-01-01T00:00:00Z' });
+    harness.group.log.push([]);
+    expect((await pipeline.offset.set({ bookmark: 'old' })).timeWarning).toContain('may lack');
+    const replay = await pipeline.replay({ from: { bookmark: 'old' } });
+    expect(await replay.finished).toMatchObject({ complete: false });
+  });
+
   it('point to the start of a partition that was added later', async () => {
     const { pipeline } = harness.process();
     harness.group.append(0, 'a');

@@ -22,7 +22,7 @@ import {
 import { z } from 'zod';
 import { startSchema } from '../replay/request/options.js';
 import { RecordedLog, type OpenedRange } from '../replay/reading/recorded-log.js';
-import { noBookmark, resolveTarget, startOf } from '../replay/request/targets.js';
+import { noBookmark, resolveTarget, startOf, timeWarningAt } from '../replay/request/targets.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -39,6 +39,7 @@ export class Origin {
   readonly #opening: Opening;
   readonly #from: LogStart;
   readonly #identity: SourceIdentity;
+  #timeWarning: string | undefined;
 
   /** Checks everything that can be checked without a log of the new pipeline. Throws `PIPELINE_START_FROM`. */
   static async find(
@@ -75,8 +76,10 @@ export class Origin {
       const error = noBookmark(name, at.bookmark, await own.offsets.bookmarks.list(name));
       throw refusal(problemOf(error), `Correct startFrom.at. ${error.remedy}`);
     }
-    const from = startOf(at === 'earliest' ? at : await resolveTarget(at, config), state);
-    return new Origin(own.name, config, options, opening, from, state.identity);
+    const target = at === 'earliest' ? at : await resolveTarget(at, config);
+    const origin = new Origin(own.name, config, options, opening, startOf(target, state), state.identity);
+    origin.#timeWarning = timeWarningAt(target, state);
+    return origin;
   }
 
   private constructor(
@@ -116,9 +119,14 @@ export class Origin {
       fromTable,
       allowIncomplete,
     };
-    const opened = await recorded.open(range).catch((error: unknown) => {
+    const found = await recorded.open(range).catch((error: unknown) => {
       throw this.explain(error);
     });
+    const doubt = this.#timeWarning;
+    const opened =
+      doubt === undefined
+        ? found
+        : { ...found, omissions: [...found.omissions, doubt], isPartialRebuild: true };
     const isLate = state.compare(opened.reader.start, until) > 0;
     if (!isLate && (allowIncomplete || !opened.isPartialRebuild)) {
       const omissions = opened.omissions.map((one) => forPipeline(withCommands(one), name).remedy);

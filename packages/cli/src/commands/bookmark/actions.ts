@@ -29,12 +29,14 @@ export async function create(
   const view = await client.show(name);
   const { keptBy, usableUntil } = view ?? {};
   const bookmark = { ...created, keptBy, usableUntil };
+  const { timeWarning } = created.identity;
   await written(
     streams.stdout,
     options.json === true
       ? json({ pipeline, bookmark })
       : `Created bookmark "${bookmark.name}" at ${printable(bookmark.position)} for pipeline "${pipeline}".\n` +
-          `${lifetimeText(view)}\n`,
+          `${lifetimeText(view)}\n` +
+          (timeWarning === undefined ? '' : `A replay from it will exit with 5. ${timeWarning}\n`),
   );
 }
 

@@ -123,18 +123,16 @@ export class RecordedLog {
   /**
    * The stretches between a start and the end of the log. Throws `REPLAY_INCOMPLETE` if a replay could not read them.
    */
-  async locate(
-    from: LogStart,
-  ): Promise<{ readonly position: Position; readonly stretches: readonly Stretch[] }> {
+  async locate(from: LogStart): Promise<FirstPosition & { readonly stretches: readonly Stretch[] }> {
     const { timeline } = this;
-    const { position } = await startIn(timeline, from);
+    const first = await startIn(timeline, from);
     const { stretches, omissions } = await coverage(timeline, {
-      after: position,
+      after: first.position,
       until: timeline.state.head,
     });
     const gap = omissions.find(({ cause }) => cause === 'gap');
     if (gap !== undefined) throw omissionError(gap);
-    return { position, stretches };
+    return { ...first, stretches };
   }
 }
 

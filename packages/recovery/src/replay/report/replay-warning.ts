@@ -8,9 +8,13 @@ export type ReplayWarning = {
   readonly key?: string;
 } & Partial<ReturnType<typeof warning>>;
 
-/** For the plan, so that the operator confirms the risk: `placed` without the later `paid` can leave an order unpaid. */
-export function olderStateWarnings({ isLive, to, filter }: ReplayRequest): ReplayWarning[] {
-  if (!isLive || (to === 'now' && filter.type === undefined)) return [];
+/**
+ * For the plan, so that the operator confirms the risk: `placed` without the later `paid` can leave an order unpaid.
+ *
+ * @param isInbox every event reaches an inbox that skips those which it has applied
+ */
+export function olderStateWarnings({ isLive, to, filter }: ReplayRequest, isInbox: boolean): ReplayWarning[] {
+  if (!isLive || isInbox || (to === 'now' && filter.type === undefined)) return [];
   const remedy = 'If the handler keeps state, replay up to now, with all types.';
   return [
     {

@@ -14,7 +14,11 @@ import type { LogTarget } from './options.js';
 const LISTED_BOOKMARKS = 10;
 
 export type ResolvedTarget =
-  | { readonly position: Position; readonly identity: SourceIdentity | undefined }
+  | {
+      readonly position: Position;
+      readonly identity: SourceIdentity | undefined;
+      readonly timeWarning?: string | undefined;
+    }
   | Extract<LogTarget, { readonly time: string }>;
 
 /** Looks up a bookmark. Throws `REPLAY_BOOKMARK` and the offset store's errors. */
@@ -29,12 +33,23 @@ export async function resolveTarget(
   throw noBookmark(name, target.bookmark, await offsets.bookmarks.list(name));
 }
 
+/** A bookmark that was created at an uncertain time has the reason in its identity, which every store and release keeps. */
 export function targetOf({
   position,
-  identity,
+  identity: { timeWarning, ...identity },
   createdAt,
-}: Bookmark): Pick<Bookmark, 'position' | 'identity'> {
-  return { position, identity: withTakenAt(identity, createdAt) };
+}: Bookmark): Pick<Bookmark, 'position' | 'identity'> & { readonly timeWarning?: string } {
+  return {
+    position,
+    identity: withTakenAt(identity, createdAt),
+    ...(timeWarning !== undefined && { timeWarning }),
+  };
+}
+
+/** Why events that belong after a target may lie before it; undefined if it is exact. */
+export function timeWarningAt(target: ResolvedTarget | 'earliest', state: LogState): string | undefined {
+  if (target === 'earliest') return undefined;
+  return ('time' in target ? state : target).timeWarning;
 }
 
 /**
