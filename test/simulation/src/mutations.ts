@@ -1439,8 +1439,8 @@ const environments: readonly Mutation[] = [
   {
     name: 'a second address is not recorded',
     file: 'delivery/environment/environment.js',
-    line: '[...known, here.address].slice(-MAX_ADDRESSES)',
-    becomes: 'known.length > 0 ? known : [here.address]',
+    line: '[...all].slice(-MAX_ADDRESSES)',
+    becomes: '[...all].slice(0, 1)',
   },
   {
     name: 'a server in another container asks',

@@ -1,9 +1,14 @@
-import { StrandlineError, type OffsetSeed, type OperationCheckpoints } from '@strandline/core';
+import {
+  StrandlineError,
+  type OffsetSeed,
+  type OperationCheckpoints,
+  type SourceIdentity,
+} from '@strandline/core';
 import { relationTo } from '../checkpoint/log-relation.js';
-import { progressOf } from '../checkpoint/progress.js';
+import { checkpointEpoch, progressOf } from '../checkpoint/progress.js';
 import type { Doubt } from '../config/environment-port.js';
-import { isFenced } from '../support/fence.js';
-import { hadCheckpoint, isOfReplay, recordsOf, SCOPE_FIELD } from '../support/progress.js';
+import { formerAddresses, isFenced } from '../support/fence.js';
+import { hadCheckpoint, isOfReplay, parseCheckpointId, recordsOf, SCOPE_FIELD } from '../support/progress.js';
 import { definedPipelines } from './defined.js';
 import { databaseIn, fitOf, isReached, placeOf, type Fit, type Here, type Place } from './place.js';
 import * as ask from './questions.js';
@@ -127,9 +132,28 @@ async function fitWith(
   return isReached(here, place) ? 'fits' : 'other server';
 }
 
+/**
+ * A move fences every former address, and an owner frees only its own. Another has moved along too if the record has it, provided that
+ * this SQL store is the present owner's: it has that owner's checkpoint, which knows of the fence, and no move has followed.
+ */
+export function isFencedHere(
+  { here, stored: { record, owner } }: Pick<Decision, 'here' | 'stored'>,
+  offset: SourceIdentity,
+  server: string | undefined,
+): boolean {
+  const [known, { checkpoint = '', fencedServer }] = [owner?.checkpoint?.identity ?? {}, recordsOf(offset)];
+  const hasMovedAlong =
+    record?.addresses?.includes(here.address) === true &&
+    formerAddresses(known).includes(here.address) &&
+    recordsOf(known).fencedServer === fencedServer &&
+    parseCheckpointId(checkpoint).epoch === checkpointEpoch(owner);
+  return !hasMovedAlong && isFenced(offset, here.address, server);
+}
+
 /** After a move behind the same address nothing can be fenced, but the offset is then another database's, and not the older one. */
-async function hasMovedAway(here: Here, { owner }: Stored, offset: OffsetSeed): Promise<boolean> {
-  if (isFenced(offset.identity, here.address, here.runningServer)) return true;
+async function hasMovedAway(here: Here, stored: Stored, offset: OffsetSeed): Promise<boolean> {
+  if (isFencedHere({ here, stored }, offset.identity, here.runningServer)) return true;
+  const { owner } = stored;
   // A move leaves its address. Any other offset that does not belong here is for the source to refuse.
   if (!owner?.checkpoint || recordsOf(offset.identity).ownerAddress === undefined) return false;
   const saved = { completed: [], epoch: owner.epoch, revision: 0, savedAt: '', ...offset };

@@ -9,7 +9,7 @@ import { bringStoreAlong } from '../checkpoint/lost-store.js';
 import type { Environment, EnvironmentIdentity, Standing } from '../config/environment-port.js';
 import { isFenced } from '../support/fence.js';
 import { recordsOf } from '../support/progress.js';
-import { decide, withFits, type Decision } from './decide.js';
+import { decide, isFencedHere, withFits, type Decision } from './decide.js';
 import { moveOffset } from './move.js';
 import { movedAway, separating } from './questions.js';
 import type { EnvironmentRecord, Id, Stored } from './record.js';
@@ -31,6 +31,7 @@ export class RecordedEnvironment implements Environment {
   #server: string | null = null;
   /** The decision of `admit`, which spares the first `enter` its round trips. */
   #admitted: Decision | null = null;
+  #entered: Decision | null = null;
 
   constructor(around: Surroundings) {
     this.#around = around;
@@ -82,14 +83,16 @@ export class RecordedEnvironment implements Environment {
     this.#admitted = null;
     const { doubt, here, record, stored } = decision;
     if (doubt !== null) throw doubt.error;
-    const known = record.isProvisional === true ? [] : (record.addresses ?? []);
-    const isKnown = known.includes(here.address);
+    const isKnown = addressesOf(record).includes(here.address);
     if (stored.id === null || !isKnown || record.server !== here.runningServer) {
-      const addresses = isKnown ? known : [...known, here.address].slice(-MAX_ADDRESSES);
+      // A process that starts at the same time may have added its own address since the decision.
+      const latest = isKnown ? null : (await this.#read()).record;
+      const all = new Set([...addressesOf(record), ...addressesOf(latest), here.address]);
+      const addresses = [...all].slice(-MAX_ADDRESSES);
       const place = { seed: here.seed, addresses, server: here.runningServer };
       await this.#store(decision, { ...record, ...place, isProvisional: undefined });
     }
-    this.#server = here.runningServer;
+    [this.#server, this.#entered] = [here.runningServer, decision];
   }
 
   async reached(server: string): Promise<void> {
@@ -97,7 +100,12 @@ export class RecordedEnvironment implements Environment {
   }
 
   refuseFenced(offset: SourceIdentity, server: string | undefined): void {
-    if (isFenced(offset, this.#around.database.address, server ?? this.#server ?? undefined))
+    const [{ address }, running] = [this.#around.database, server ?? this.#server ?? undefined];
+    if (
+      this.#entered === null
+        ? isFenced(offset, address, running)
+        : isFencedHere(this.#entered, offset, running)
+    )
       throw movedAway(this.#around, offset).error;
   }
 
@@ -210,6 +218,11 @@ export class RecordedEnvironment implements Environment {
     [this.#scope, this.#id] = [id.scope, id];
     return id;
   }
+}
+
+/** Those through which the pipeline has run. */
+function addressesOf(record: EnvironmentRecord | null): readonly string[] {
+  return record?.isProvisional === true ? [] : (record?.addresses ?? []);
 }
 
 /** Several environments can have the plain name, each in its own offset store. */

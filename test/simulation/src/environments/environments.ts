@@ -28,6 +28,11 @@ export const environments = new Simulation<EnvironmentScenario>({
     { name: 'the repair of a lost SQL store crashes before its first row', scenario: scenarioOf(5150) },
     { name: "a standby overwrites the owner's address after a move", scenario: scenarioOf(777422) },
     { name: 'a former primary saves a checkpoint after the failover', scenario: scenarioOf(778198) },
+    { name: 'a failover follows a move that both addresses have made', scenario: scenarioOf(777148) },
+    {
+      name: 'two addresses make the first start together, and the server restarts',
+      scenario: scenarioOf(777296),
+    },
   ],
   scenarioOf,
   worldOf: (scenario, trace) => new EnvironmentWorld(scenario, trace),
