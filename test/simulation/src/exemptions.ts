@@ -33,7 +33,7 @@ export const EXEMPTIONS = {
   vagueRecord: {
     page: 'docs/guides/verify.md',
     sentence:
-      'Where ids have come again, an event whose record has lost its key, or never had one, can be repeated under a new idempotency key.',
+      'Where ids have come again, or a repair suspects that, an event whose record has lost its key, or never had one, can be repeated under a new idempotency key.',
     neededBy: ['recovery', 'a repair repeats a corrected row whose dead letter has a reused id and no key'],
   },
   undoneErasure: {

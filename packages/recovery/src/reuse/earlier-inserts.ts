@@ -28,7 +28,7 @@ import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans, reachesLog } from
 import { firstItems } from '../ledger/ledger.js';
 import { GAP, INSERTS, REUSED_UP_TO, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
-import { insertBefore, insertOf, isFromTable, isOnlyTime, isSameRecord, nameOf, timeOf } from './inserts.js';
+import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf, timeOf } from './inserts.js';
 
 /** A pipeline's history, as one session sees it. */
 export interface Records {
@@ -116,7 +116,7 @@ export async function earlierInserts(
         inserts[0] = { ...(first ?? insertBefore(until)), isGone: true };
     }
     const plan = planNoteOf(event, records.notes);
-    const isSuspect = plan?.suspectsReuse === true || isAmongReused(records, event);
+    const isSuspect = plan?.suspectsReuse === true || hasReusedIds(records, event);
     if (isSuspect && isFromTable(event) && !isUndeliverable(event))
       for (const [index, one] of inserts.entries())
         if (fitsManyRows(one)) inserts[index] = { ...one, isGone: true };
@@ -133,12 +133,11 @@ export async function earlierInserts(
 }
 
 /**
- * Whether the table's ids have come again, up to that of the event. A record that fits many events then lends its key to none of them,
- * because a repeat under a new key is safer than a dropped event.
+ * Whether an id of the event's table has come again. A record that fits many events then lends its key to none of them, because a
+ * repeat under a new key is safer than a dropped event.
  */
-function isAmongReused({ notes }: Records, { id, table }: OutboxEvent): boolean {
-  const [, upTo = ''] = notes.all.get(REUSED_UP_TO)?.find(([name]) => name === table) ?? [];
-  return (integerOf(id, table) ?? NaN) <= (integerOf(upTo) ?? NaN);
+function hasReusedIds({ notes }: Records, { table }: OutboxEvent): boolean {
+  return notes.all.get(REUSED_UP_TO)?.some(([name]) => name === table) === true;
 }
 
 /** An undeliverable row is recorded without its content. It may have had no key either, and its type expires with the entry. */
@@ -159,12 +158,13 @@ function mayHaveUsedKey({ filtered, key }: Pick<RecordedEntry, 'filtered' | 'key
 }
 
 /**
- * Whether only a time is known of the insert, and the event's position shows that it is another one, because no span has had it. The
+ * Whether only a time can be compared with the insert, and the event's position shows that it is another one, because no span has had it. The
  * event could still have come in a start snapshot, from another server, or in a span that has expired, which must be ruled out.
  */
 export function isOtherThanForgotten(records: Records, event: OutboxEvent, insert: Insert): boolean {
   const [{ stream, notes }, { position }, spans] = [records, event, records.spans()];
-  if (!isOnlyTime(insert) || !isLogPosition(position)) return false;
+  const isComparable = insert.stamp !== undefined || (insert.checksum !== null && !isUndeliverable(event));
+  if (isComparable || !isLogPosition(position)) return false;
   const compare: Compare = (a, b) => stream.compare(a, b);
   const here = spans.filter(({ identity }) => isSameServer(identity, stream.identity));
   const reaching = logSpans(here.map(beforeExpiry), compare).filter(
@@ -180,7 +180,7 @@ export function isOtherThanForgotten(records: Records, event: OutboxEvent, inser
   const hasAllSpans = spans.every(
     (span, index) => span.id === index + 1 && here.includes(span) && (isLogSpan(span) || !hasExpired(span)),
   );
-  return isOutside || hasAllSpans || isAmongReused(records, event) || timeOf(event) > timeOf(insert);
+  return isOutside || hasAllSpans || hasReusedIds(records, event) || timeOf(event) > timeOf(insert);
 }
 
 /** A time by which the events of all expired entries had committed. */

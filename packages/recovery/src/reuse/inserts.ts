@@ -41,7 +41,7 @@ export function insertBefore(time: number): Insert {
   return { transaction, checksum: null, server: null };
 }
 
-export function isOnlyTime({ checksum, stamp }: Insert): boolean {
+function isOnlyTime({ checksum, stamp }: Insert): boolean {
   return checksum === null && stamp === undefined;
 }
 

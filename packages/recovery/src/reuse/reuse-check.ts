@@ -110,9 +110,9 @@ export class ReuseCheck implements IdCheck {
         (this.#suspects ??= new Map()).set(event, this.#unordered(event));
         continue;
       }
-      // A replay records nothing, and its memory has only integers, in which the ids 01 and 1 are the same.
-      const isPadded = isChecked !== undefined && /(?:^|:)0\d+$/.test(event.id);
-      const answer = isPadded ? 'unknown' : seen.add(event.table, id);
+      // A replay records nothing. Its memory has only integers, in which 01 is 1, and a row is not told from its insert in the log.
+      const isAmbiguous = isChecked !== undefined && (isFromTable(event) || /(?:^|:)0\d+$/.test(event.id));
+      const answer = isAmbiguous ? 'unknown' : seen.add(event.table, id);
       if (answer === 'new') continue;
       const suspect = { id, wasRead: answer === 'again', highest: seen.highest(event.table) };
       (this.#suspects ??= new Map()).set(event, suspect);

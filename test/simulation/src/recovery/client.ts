@@ -146,7 +146,9 @@ export class Client {
     this.#noteKey(row, event, ctx, this.#restoresAtStart);
     await this.process.wait();
     this.#world.say(() => `${this.process.name} replays ${nameOf(row)} at ${event.position}`);
-    const isFixed = this.#world.isReplayHandlerFixed && !this.#world.failedLive.has(row);
+    const { isReplayHandlerFixed, failedLive, oracle } = this.#world;
+    const isGivenUp = oracle.excuses.has(row) && this.#world.letterOf(row) === null;
+    const isFixed = isReplayHandlerFixed && (!failedLive.has(row) || isGivenUp);
     if (row.fate === 'poison' && !isFixed) throw new PermanentError('The simulated handler has failed.');
     this.replayed.push(row);
   }

@@ -124,12 +124,12 @@ export class IdempotencyKeys {
     );
   }
 
-  /** Ids have come again, and the row was recorded without its key, or has been forgotten. */
+  /** Ids have come again, or seemed to, and the row was recorded without its key, or has been forgotten. */
   #hasVagueRecord(row: Row): boolean {
     const world = this.#world;
     const isExpired = world.scenario.setup.expires && !world.isRecorded(row);
     const isVague = row.wasReadKeyless === true || (isExpired && (isDamaged(row) || !world.isInTable(row)));
-    return isVague && world.rows.some((one) => world.hasOldId(one));
+    return isVague && (world.wasWarnedOfReuse || world.rows.some((one) => world.hasOldId(one)));
   }
 
   /** Only a replay has had it, which cannot know the ids before a gap or a failover. What the pipeline stores of the row later may have another key. */

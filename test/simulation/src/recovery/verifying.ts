@@ -96,6 +96,7 @@ async function repairOnce(
   const review = (found: VerifyReport): void => {
     world.reviewedBelow = Infinity;
     world.wasWarnedOfOrder ||= found.risks.some((risk) => risk.includes('after newer events'));
+    world.wasWarnedOfReuse ||= found.doubts.some(({ code }) => code === 'reused-ids');
     for (const { problem } of found.doubts) world.faults.said(problem);
     world.wereTakenForNew ||=
       (world.wereTextsRestored || world.reformattedBelow > 0) &&

@@ -104,11 +104,13 @@ export class World implements Facts {
   healedBelow = 0;
   /** The rows for which the live handler has failed. */
   readonly failedLive = new Set<Row>();
-  /** The handler of replays has been corrected for poison rows that never reached the live one, so that nobody could skip them. */
+  /** The handler of replays has been corrected for poison rows that never reached the live one or were passed over, so that nobody could skip them. */
   isReplayHandlerFixed = false;
   reviewedBelow = 0;
   /** The operator has confirmed a repair that may deliver rows after newer events. */
   wasWarnedOfOrder = false;
+  /** The same for one that suspects reused ids. */
+  wasWarnedOfReuse = false;
   isRepairing = false;
   /** Calls to the stores do not fail. */
   isQuiet = true;

@@ -215,4 +215,16 @@ export const reusedIds: readonly Found[] = [
     name: 'a repair repeats a corrected row whose dead letter has a reused id and no key',
     scenario: recoveryScenarioOf(910002297),
   },
+  {
+    name: 'a replay read a skipped row from the table, and then its insert in the log',
+    scenario: recoveryScenarioOf(912004659),
+  },
+  {
+    name: 'an event of a gap had an id above those that were known to be reused',
+    scenario: recoveryScenarioOf(912006087),
+  },
+  {
+    name: 'a row without a key had the id of a record without one',
+    scenario: recoveryScenarioOf(913009114),
+  },
 ];
