@@ -23,6 +23,11 @@ export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false)
   return filtered ? { ...entry, filtered } : entry;
 }
 
+/** The entry of a dead letter's event. The stored event does not show whether it was undeliverable. */
+export function entryOfLetter(event: OutboxEvent, isUnread: boolean): HistoryEntry {
+  return { ...entryOf(event, isUnread), ...(isUnread && { checksum: UNDELIVERABLE_CHECKSUM }) };
+}
+
 /** For an erased event that the log has brought again. */
 export function erasedEntryOf(event: OutboxEvent, filtered: boolean): HistoryEntry {
   return { ...entryOf(event, false, filtered), key: erasedKeyOf(event.key), content: null };

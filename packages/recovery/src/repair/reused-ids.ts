@@ -1,7 +1,7 @@
 import type { LogReader, OutboxReader, Position } from '@strandline/core';
 import type { RepairPosition } from '@strandline/delivery';
-import type { RepairPlan } from './plan.js';
-import { readIds } from './unread-ids.js';
+import { plannedRowChecksum, type RepairPlan } from './plan.js';
+import { eventsUntil } from './unread-ids.js';
 
 /**
  * Tells a planned row that was updated from a new row that has taken its id.
@@ -14,7 +14,7 @@ import { readIds } from './unread-ids.js';
 export class ReusedIds {
   readonly #plan: RepairPlan;
   readonly #openLog: (after: Position, end: Position) => Promise<LogReader>;
-  readonly #found = new Set<string>();
+  readonly #found = new Map<string, string>();
   /** The plan's remaining ids. They are loaded on first use, because most repairs find no changed row. */
   #planned: ReadonlySet<string> | null = null;
   #readTo: Position | null = null;
@@ -24,15 +24,18 @@ export class ReusedIds {
     this.#openLog = openLog;
   }
 
-  /** The plan's ids after `at` that new rows have taken, up to the end of the log as `outbox` sees it now. */
-  async after(at: RepairPosition, outbox: OutboxReader, signal: AbortSignal): Promise<ReadonlySet<string>> {
+  /** The plan's ids after `at` that the log has too, up to its end as `outbox` sees it now, each with the checksum of that insert. */
+  async after(
+    at: RepairPosition,
+    outbox: OutboxReader,
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<string, string>> {
     const planned = (this.#planned ??= await this.#load(at));
     const end = await outbox.logEnd();
-    const onIds = (ids: readonly string[]): Promise<void> => {
-      for (const id of ids) if (planned.has(id)) this.#found.add(id);
-      return Promise.resolve();
-    };
-    await readIds(await this.#openLog(this.#readTo ?? at.log, end), end, onIds, signal);
+    await using reader = await this.#openLog(this.#readTo ?? at.log, end);
+    for await (const events of eventsUntil(reader, end, signal))
+      for (const event of events)
+        if (planned.has(event.id)) this.#found.set(event.id, plannedRowChecksum(event));
     this.#readTo = end;
     return this.#found;
   }

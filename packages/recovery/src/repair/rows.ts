@@ -80,8 +80,12 @@ export async function readPage(at: RepairPosition, rows: PageRequest): ReturnTyp
   const current = await firstRows(outbox, references);
   const hasChanged =
     marks?.some((mark, index) => current[index] && plannedRowChecksum(current[index]) !== mark) === true;
-  const reused = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
-  const found = current.map((row) => (row !== null && reused?.has(row.id) === true ? null : row));
+  const logged = hasChanged ? await rows.reused.after(at, outbox, rows.signal) : null;
+  // After a failover, the log can have the inserts of the planned rows themselves. Only one that differs shows a new row.
+  const isReused = references.some(
+    ({ id }, index) => logged?.has(id) === true && logged.get(id) !== marks?.[index],
+  );
+  const found = current.map((row) => (row !== null && isReused && logged?.has(row.id) === true ? null : row));
   const gone = references[found.indexOf(null)]?.id;
   if (gone !== undefined && !(await plan.noteDeletedRows(gone)) && rows.isUnattended === true)
     throw new PipelineError(

@@ -1,11 +1,13 @@
 import {
   compareIdentities,
+  type HistoryEntry,
   type LogReaderRequest,
   type OffsetSeed,
   type OutboxEvent,
   type SourceStream,
 } from '@strandline/core';
 import {
+  deadLetterPages,
   decodeProgress,
   inLog,
   isLogPosition,
@@ -13,12 +15,14 @@ import {
   type Compare,
   type PipelineConfig,
 } from '@strandline/delivery';
+import { entryOfLetter } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
 import { SeenIds } from '../history/seen-ids.js';
 import { beforeExpiry, hasFinished, logSpans } from '../history/spans.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import { integerOf } from '../support/id-runs.js';
 import { ReuseCheck } from './reuse-check.js';
+import { hasUnrecordedPast } from './unrecorded-ids.js';
 
 /**
  * The check for a replay of the pipeline's events. A replay can read what the pipeline has not: the log before, between and after
@@ -41,6 +45,7 @@ export async function replayCheck(
   const [notes, saved] = [await HistoryNotes.read(lists, pipeline), await config.offsets.load(pipeline)];
   // A row of the table may then lie in a gap, and have taken a recorded id there.
   const hasOpenGap =
+    hasUnrecordedPast(notes) ||
     notes.gaps.values().some(({ state }) => state === 'open') ||
     (saved !== null && (!decodeProgress(saved).isCommitted || repairOf(saved.watermark) !== null));
   const isPassed = ({ position }: Pick<OutboxEvent, 'position'>): boolean =>
@@ -61,8 +66,28 @@ export async function replayCheck(
       const id = integerOf(event.id, event.table);
       if (id !== null && !isPassed(event)) seen.add(event.table, id);
     }
-  const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten: () => [] };
+  const letters =
+    hasOpenGap || ofThisLog.at(-1) !== spans.at(-1) ? await lettersOf(config, seen, opening.signal) : [];
+  const unwritten = (ids: ReadonlySet<string>): HistoryEntry[] => letters.filter(({ id }) => ids.has(id));
+  const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten };
   return new ReuseCheck({ ...records, config, seen, isChecked, isPassed, hasOpenGap });
+}
+
+/** Until the pipeline has run after a gap or a failover, a dead letter can be the only record of its id. See `checkLetters`. */
+async function lettersOf(
+  { name, deadLetters }: PipelineConfig,
+  seen: SeenIds,
+  signal: AbortSignal,
+): Promise<HistoryEntry[]> {
+  const entries: HistoryEntry[] = [];
+  for await (const page of deadLetters === undefined ? [] : deadLetterPages(deadLetters, name, signal))
+    for (const { event, reason } of page) {
+      const id = integerOf(event.id, event.table);
+      if (id === null) continue;
+      seen.cover(event.table, id);
+      entries.push(entryOfLetter(event, reason === 'undeliverable'));
+    }
+  return entries;
 }
 
 /**

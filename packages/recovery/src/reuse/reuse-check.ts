@@ -1,4 +1,4 @@
-import { CLOCK_TOLERANCE, eventsIn, UNDELIVERABLE_CHECKSUM, type OutboxEvent } from '@strandline/core';
+import { CLOCK_TOLERANCE, eventsIn, type OutboxEvent } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   isRetryable,
@@ -9,7 +9,7 @@ import {
   type IdVerdict,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { entryOf } from '../history/entries.js';
+import { entryOf, entryOfLetter } from '../history/entries.js';
 import { ExpiredIds, type SeenIds } from '../history/seen-ids.js';
 import { INSERTS, REUSE, REUSED_UP_TO, type Insert, type Reuse } from '../ledger/records.js';
 import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
@@ -172,7 +172,7 @@ export class ReuseCheck implements IdCheck {
   async checkLetter(event: OutboxEvent, isUndeliverable: boolean): Promise<void> {
     const known = (await earlierInserts(this.#parts, [event])).get(nameOf(event)) ?? [];
     const isOwn = ({ transaction }: Insert): boolean => isSameRecord(transaction, event.transaction);
-    const entry = { ...entryOf(event, true), ...(isUndeliverable && { checksum: UNDELIVERABLE_CHECKSUM }) };
+    const entry = entryOfLetter(event, isUndeliverable);
     const { server = onlyServer(this.#parts), isGone } = known.find(isOwn) ?? {};
     const own = { ...insertOf(entry, server), ...(isGone && { isGone }) };
     const others = known.filter((one) => !isOwn(one));

@@ -194,8 +194,9 @@ export class ParkedKeys {
     // repair has stored. Repositioning a dead letter, even to its own position, prevents that.
     for (const { id, event } of this.#repeated)
       await deadLetters.reposition?.(pipeline, [id], event.position);
-    for (const { first, letters, parkedAt: row } of this.#keys.values())
-      if (row !== undefined && (await inTable(this.#context, [first])).length > 0)
+    // A dead letter whose row is gone is older than the table's rows, unless it has moved to its key ahead of them.
+    for (const { first, mayBeMoved, letters, parkedAt: row } of this.#keys.values())
+      if (row !== undefined && (mayBeMoved || (await inTable(this.#context, [first])).length > 0))
         await deadLetters.reposition?.(pipeline, letters, repairPosition({ ...plan, row }));
   }
 

@@ -92,7 +92,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     isRebuild ? outcome : await replayAll(world, 'fromTable'),
     () =>
       exempt('unreplayableRange', deleted.length > 0 || wasTruncated) ||
-      exempt('unacceptedReformat', isUnaccepted || world.wereTakenForNew) ||
+      exempt('unacceptedReformat', world.wereTextsRestored || world.wereTakenForNew) ||
       exempt('expiredLoss', hasExpiredLoss) ||
       exempt('undeletedRow', mayBeForgotten),
   );

@@ -12,8 +12,6 @@ interface Use {
   readonly entries: Set<string>;
   /** The sessions that have read it from the log. */
   readonly sessions: Set<string>;
-  /** The live handler has had it. */
-  isLive: boolean;
   /** A session that knows the history has given it. */
   isChecked: boolean;
 }
@@ -50,12 +48,7 @@ export class IdempotencyKeys {
   }
 
   /** @param session null for one that may know nothing of the present history */
-  given(
-    row: Row,
-    event: OutboxEvent,
-    { idempotencyKey: key, replay }: HandlerContext,
-    session: string | null,
-  ): void {
+  given(row: Row, event: OutboxEvent, { idempotencyKey: key }: HandlerContext, session: string | null): void {
     const { oracle, rows } = this.#world;
     if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
       // The answer that the ids have started over also covers those without a record.
@@ -66,26 +59,22 @@ export class IdempotencyKeys {
     let use = uses.find((one) => one.row === row);
     if (use === undefined) {
       for (const other of uses) {
-        const isBeyondGap = other.row.n > row.n && this.#isBeyondGap(other);
-        const isStored =
-          !isBeyondGap && (this.#isRecorded(other) || this.#world.letterOf(other.row) !== null);
+        // The row was reported as lost, so its id never came again for the pipeline, and the other's record has expired.
+        const isUnseen = oracle.excuses.has(row) && !this.#hasStopped && this.#isForgotten(other.row);
+        const isStored = (!isUnseen && this.#isRecorded(other)) || this.#world.letterOf(other.row) !== null;
         // A process of 0.7.0 gives the plain key even to an id that was accepted as reused, so the changelog forbids it then.
         const isByOldProcess = !other.isChecked && this.#hasStopped && this.#world.wasHistoryOff;
         const isKnown = session !== null && !isByOldProcess && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }
-      use = { row, entries: new Set(), sessions: new Set(), isLive: false, isChecked: false };
+      use = { row, entries: new Set(), sessions: new Set(), isChecked: false };
       uses.push(use);
     }
     const before = this.#keys.get(row);
     if (session !== null && before !== undefined && before.key !== key && this.#isRecorded(before.use))
-      if (
-        !this.#mayLookNew(row) &&
-        !exempt('unrecordedInsert', this.#isBeyondGap(before.use) && !before.key.includes(':'))
-      )
+      if (!this.#mayLookNew(row))
         oracle.broken('a redelivery has another idempotency key', `${nameOf(row)}: ${before.key}, ${key}`);
-    use.isLive ||= !replay;
     use.entries.add(entryName(event));
     if (session === null) return;
     use.isChecked = true;
@@ -132,13 +121,9 @@ export class IdempotencyKeys {
     return isVague && (world.wasWarnedOfReuse || world.rows.some((one) => world.hasOldId(one)));
   }
 
-  /** Only a replay has had it, which cannot know the ids before a gap or a failover. What the pipeline stores of the row later may have another key. */
-  #isBeyondGap({ isLive, row }: Use): boolean {
-    return (
-      !isLive &&
-      (this.#world.faults.hasLostLog || this.#world.discarded.size > 0) &&
-      this.#world.hasOldId(row)
-    );
+  #isForgotten(row: Row): boolean {
+    const world = this.#world;
+    return world.scenario.setup.expires && !world.isRecorded(row) && !world.isInTable(row);
   }
 
   /** A restore during a start can make the history look as if it had been off. */

@@ -132,10 +132,10 @@ function mayHaveGap({ faults, discarded }: World): boolean {
   return faults.hasLostLog || faults.wasOffsetSet || discarded.size > 0;
 }
 
-/** The row was never recorded, its part of the log was lost, given up or skipped, and nothing shows its deletion. */
+/** The row was never recorded, its part of the log was lost, given up, skipped or read without a history, and nothing shows its deletion. */
 function isTraceless(world: World, row: Row): boolean {
   const isShown = world.showsDeletions() && !world.oracle.traceless.has(row);
-  if (!mayHaveGap(world) || world.isInTable(row) || isShown) return false;
+  if (!(mayHaveGap(world) || world.wasHistoryOff) || world.isInTable(row) || isShown) return false;
   const isRecorded = world.store.history
     .all(PIPELINE)
     .some(({ position }) => position === positionOf(row.point));

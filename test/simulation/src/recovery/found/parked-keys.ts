@@ -738,4 +738,8 @@ export const parkedKeys: readonly Found[] = [
     name: 'a dead letter that a repair had moved passed for one of its own rows',
     scenario: recoveryScenarioOf(910007844),
   },
+  {
+    name: 'a corrected row had moved ahead of a held event, and was gone when the log was lost',
+    scenario: recoveryScenarioOf(914001063),
+  },
 ];

@@ -635,4 +635,8 @@ export const repairs: readonly Found[] = [
     name: 'an event came from the log after the newer rows of a repair',
     scenario: { ...recoveryScenarioOf(3109704), seed: 2 },
   },
+  {
+    name: 'a new log had the insert of a planned row that was corrected meanwhile',
+    scenario: recoveryScenarioOf(915005999),
+  },
 ];

@@ -227,4 +227,12 @@ export const reusedIds: readonly Found[] = [
     name: 'a row without a key had the id of a record without one',
     scenario: recoveryScenarioOf(913009114),
   },
+  {
+    name: 'only a dead letter had an id, and a replay read past the failover first',
+    scenario: recoveryScenarioOf(915002895),
+  },
+  {
+    name: 'only a dead letter had the id of a row that a replay read from the table',
+    scenario: recoveryScenarioOf(914019164),
+  },
 ];
