@@ -1,8 +1,9 @@
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Offset, StrandlineError } from '@strandline/core';
 import { withConnection, type MysqlServer } from '@strandline/servers';
-import { waitUntil } from '@strandline/test-kit';
+import { testDatabase, waitUntil } from '@strandline/test-kit';
+import { deadLetters } from 'strandline';
 import { describe, expect, test } from 'vitest';
 import {
   applied,
@@ -13,12 +14,16 @@ import {
   whileLagging,
 } from '../shared/galera-nodes.js';
 import { InitProject } from '../shared/mysql-init-project.js';
-import { purge } from '../shared/mysql-topology.js';
+import { purge, sharedGtids } from '../shared/mysql-topology.js';
 
 async function rejoin(node: MysqlServer, meanwhile: () => Promise<void>): Promise<void> {
   await node.stop();
   rmSync(path.join(node.dataDirectory ?? '', 'grastate.dat'));
   await meanwhile();
+  await startNode(node);
+}
+
+async function startNode(node: MysqlServer): Promise<void> {
   await node.start();
   // It accepts logins before it has joined, and refuses writes until then.
   await withConnection(node.url, (connection) =>
@@ -148,3 +153,41 @@ describe('a Galera node without log_slave_updates', { timeout: 120_000 }, () => 
     await app.failure('MYSQL_NOT_LOGGED');
   });
 });
+
+describe.each(['in the cluster', 'elsewhere'])(
+  'a Galera cluster that is bootstrapped from an outdated node, with the SQL store %s',
+  { timeout: 120_000 },
+  (store) => {
+    const nodes = twoNodes(sharedGtids(1), sharedGtids(2));
+
+    test('skips no row that has taken the GTID of a lost commit', async () => {
+      await using elsewhere = await testDatabase();
+      await using app = await InitProject.create(nodes.a);
+      if (store === 'elsewhere') app.store = () => deadLetters({ postgres: { url: elsewhere.url } });
+      await app.deliver(1);
+      await applied(nodes.b);
+      await nodes.a.stop();
+      app.server = app.primary = nodes.b;
+      await app.deliver(2);
+      await nodes.b.stop();
+
+      const state = path.join(nodes.a.dataDirectory ?? '', 'grastate.dat');
+      writeFileSync(
+        state,
+        readFileSync(state, 'utf8').replace('safe_to_bootstrap: 0', 'safe_to_bootstrap: 1'),
+      );
+      await startNode(nodes.a);
+      app.server = app.primary = nodes.a;
+      await app.insert(3);
+      // The cluster counts on, past the GTID of the offset.
+      const notes = Array.from({ length: 200 }, () => 'insert into notes values ()');
+      await app.sql('create table notes (id serial)', ...notes);
+      await app.insert(4);
+      await app.start();
+      // A store in the cluster has gone back with it, and the pipeline resumes from its checkpoint. Any other store
+      // still has the record of row 2, whose absence leaves a doubt.
+      if (store === 'elsewhere') await app.repair(await app.failure('PIPELINE_LOG_INCOMPLETE'), 5);
+      await app.delivered(1, 2, 3, 4);
+    });
+  },
+);
