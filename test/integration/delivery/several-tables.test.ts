@@ -12,18 +12,27 @@ async function acceptSnapshot(stage: TenantStage, options: Partial<PipelineOptio
   await acceptOrder(stage.define({ start: 'snapshot' }, options));
 }
 
+function runToEnd(pipeline: Pipeline): Promise<unknown> {
+  return pipeline.start().then(() => pipeline.finished);
+}
+
+function doubt(problem: string): object {
+  return { code: 'PIPELINE_LOG_DOUBT', message: expect.stringContaining(problem) as string };
+}
+
 describe.each(databaseKinds)('several tables on %s', (kind) => {
   const prefix = kind === 'postgres' ? 'PG' : 'MYSQL';
 
-  /** Only a binlog shows that a table was renamed or dropped. */
+  /** Only a binlog shows that a table was dropped, or renamed so that it matches. */
   async function acceptDoubt(define: () => Pipeline, problem: string): Promise<void> {
     if (kind === 'postgres') return;
-    const pipeline = define();
-    await expect(pipeline.start().then(() => pipeline.finished)).rejects.toMatchObject({
-      code: 'PIPELINE_LOG_DOUBT',
-      message: expect.stringContaining(problem) as string,
-    });
+    await expect(runToEnd(define())).rejects.toMatchObject(doubt(problem));
     await define().verify({ accept: true });
+  }
+
+  function rename(stage: TenantStage, tenant: string, from: string, to: string): string {
+    const schema = `${stage.database.name}_${tenant}`;
+    return `alter table ${schema}.${from} rename to ${kind === 'postgres' ? to : `${schema}.${to}`}`;
   }
 
   test('a pattern keeps commit order, picks up new tenants and outlives dropped ones', async () => {
@@ -165,10 +174,47 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await run([stage.table('a'), stage.table('b')], '1', 'b:1');
     await (await stage.start()).stop();
     await run([stage.table('b')], '2', 'b:2');
-    await stage.sql(`alter table ${stage.table('b')} rename to ${kind === 'postgres' ? 'events' : renamed}`);
+    await stage.sql(rename(stage, 'b', 'outbox', 'events'));
     await acceptDoubt(() => stage.define({ outboxes: { table: renamed, ...MAPPING } }), 'was renamed');
     await run([renamed], '3', 'b.events:3');
     expect(new Set(stage.ids)).toEqual(new Set(['a:1', 'b:1', 'b:2', 'b.events:3']));
+  });
+
+  test('a table that is renamed out of its pattern stops the pipeline, until its new name is added', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    const renamed = stage.table('b').replace('.outbox', '.events');
+    const pipeline = await stage.start();
+    await stage.insert('b:1');
+    await stage.untilHandled('b:1');
+    await stage.sql(rename(stage, 'b', 'outbox', 'events'), `insert into ${renamed} values (2, 'key', null)`);
+    await stage.insert('a:1');
+    await expect(pipeline.finished).rejects.toMatchObject(doubt(renamed));
+    expect(stage.ids).toEqual(['b:1']);
+    await stage.start({ outboxes: { table: [stage.pattern, renamed], ...MAPPING } });
+    await stage.untilHandled('a:1');
+    expect([...new Set(stage.ids)]).toEqual(['b:1', 'b.events:2', 'a:1']);
+  });
+
+  test('a table that is renamed out of its pattern during a stop is a doubt, and one that is swapped is none', async () => {
+    await using stage = await TenantStage.create(kind);
+    await stage.addTenants('a', 'b');
+    await (await stage.start()).stop();
+    const [a, next] = [stage.table('a'), `${stage.table('a')}_next`];
+    await stage.sql(
+      ...(kind === 'postgres'
+        ? [
+            `create table ${next} (like ${a} including all)`,
+            `${rename(stage, 'a', 'outbox', 'former')}; ${rename(stage, 'a', 'outbox_next', 'outbox')}`,
+          ]
+        : [`create table ${next} like ${a}`, `rename table ${a} to ${a}_former, ${next} to ${a}`]),
+      rename(stage, 'b', 'outbox', 'retired'),
+    );
+    await stage.insert('a:1');
+    await expect(runToEnd(stage.define())).rejects.toMatchObject(doubt('_b.retired'));
+    expect((await stage.define().verify({ accept: true })).accepted).toHaveLength(1);
+    await stage.start();
+    await stage.untilHandled('a:1');
   });
 
   test('an interrupted snapshot resumes although its table was dropped', async () => {
@@ -283,6 +329,22 @@ describe.each(['mysql', 'mariadb'] as const)('tenants on %s', (kind) => {
     );
     await expect(pipeline.finished).rejects.toMatchObject({ code: 'MYSQL_STATEMENT' });
   });
+});
+
+test('a child table that a tenant on Postgres had during a stop is a doubt', async () => {
+  await using stage = await TenantStage.create('postgres');
+  await stage.addTenants('a', 'b');
+  await (await stage.start()).stop();
+  await stage.sql(
+    `create table child () inherits (${stage.table('b')})`,
+    "insert into child values (1, 'key', null)",
+    'drop table child',
+  );
+  await stage.insert('a:1');
+  await expect(runToEnd(stage.define())).rejects.toMatchObject(doubt(`${stage.table('b')} has had a child`));
+  await stage.define().verify({ accept: true });
+  await stage.start();
+  await stage.untilHandled('a:1');
 });
 
 describe('tenants on Postgres, with a role that may not alter the publication', () => {

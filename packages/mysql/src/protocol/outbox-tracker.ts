@@ -23,6 +23,8 @@ export interface LoggedStatement {
   readonly place: string;
 }
 
+type Rename = Extract<Effect, { readonly kind: 'rename' }>;
+
 interface Outbox extends Pick<
   TableFacts,
   'schema' | 'name' | 'label' | 'writers' | 'ignoresCase' | 'autoIncrement' | 'hasStandardCounter'
@@ -68,10 +70,13 @@ export class OutboxTracker {
   apply(statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
     const wasRenamed = this.renamed;
     let gap: Gap | null = null;
-    for (const effect of effectsOf(statement.query, statement.schema)) {
+    const effects = effectsOf(statement.query, statement.schema);
+    for (const effect of effects) {
       this.#table.writers.learn(effect, statement.query);
       const problem = this.#bringsRows(effect, statement);
       if (problem !== null) onDoubt(attached(problem, statement));
+      if (effect.kind === 'rename' && this.#leavesPattern(effect, effects))
+        onDoubt(renamedOut(effect, statement));
       this.#follow(effect);
       if (effect.kind === 'write') gap ??= this.#checkWrite(effect, statement, onDoubt);
       if (effect.kind === 'define' && effect.program === 'view')
@@ -97,6 +102,13 @@ export class OutboxTracker {
     return `The table ${tableLabel(effect.target)} was renamed to ${tableLabel(effect.to)}`;
   }
 
+  /** An online schema change gives the name to another table in the same statement. */
+  #leavesPattern({ target, to }: Rename, effects: readonly Effect[]): boolean {
+    const { matched, ignoresCase } = this.#table;
+    if (matched === undefined || !matched.has(target) || matched.has(to)) return false;
+    return !effects.some((other) => other.kind === 'rename' && sameName(other.to, target, ignoresCase));
+  }
+
   #follow(effect: Effect): void {
     if (effect.kind !== 'alter' && effect.kind !== 'rename') this.#empty = null;
     switch (effect.kind) {
@@ -117,17 +129,10 @@ export class OutboxTracker {
   }
 
   #rename(from: QualifiedName, to: QualifiedName): void {
-    if (this.#table.matched !== undefined) this.#reportRename(from, to);
-    else if (this.#isConfigured(to)) this.#renamedTo = null;
+    if (this.#table.matched !== undefined) return;
+    if (this.#isConfigured(to)) this.#renamedTo = null;
     else if (this.#behindView && this.#isConfigured(from)) this.#behindView = false;
     else if (this.isOutbox(from)) this.#renamedTo = to;
-  }
-
-  #reportRename(from: QualifiedName, to: QualifiedName): void {
-    if (this.#isConfigured(from) && !this.#isConfigured(to))
-      this.#warn(
-        `The table ${tableLabel(from)} was renamed to ${tableLabel(to)}. Its later rows are not events, because that name does not match outboxes.`,
-      );
   }
 
   #checkView(view: QualifiedName, { query, schema }: LoggedStatement): Gap | null {
@@ -217,5 +222,14 @@ function attached(change: string, { place }: LoggedStatement): LogDoubt {
     occurrence: place,
     problem: `${change}, and the log lacks any rows that came with it.`,
     remedy: advise`If they are events, and the pipeline has a history, run ${strandline('verify', '--repair')} to deliver them.`,
+  };
+}
+
+/** No comparison can settle it, because the table is no longer queried. */
+function renamedOut({ target, to }: Rename, { place }: LoggedStatement): LogDoubt {
+  return {
+    name: `${tableLabel(target)} renamed at ${place}`,
+    problem: `The table ${tableLabel(target)} was renamed to ${tableLabel(to)}, which does not match outboxes, so its later rows would not be delivered.`,
+    remedy: 'If they are events, add the new name to outboxes.',
   };
 }

@@ -74,6 +74,46 @@ export async function findWritten(sql: pg.Client, tables: readonly MappedTable[]
   return rows.map(({ name }) => name);
 }
 
+/** A condition on pg_replication_slots `s`: the catalog row was written within the log that the slot retains. */
+function withinSlot(row: string): string {
+  return `age(${row}.xmin) between 0 and age(s.catalog_xmin)`;
+}
+
+/**
+ * The tables of `oids` whose name may have changed within the slot's log. One that was swapped for a table of `successors`, in its
+ * schema and in the same transaction, is left out.
+ */
+export async function findRenamed(
+  sql: pg.Client,
+  oids: readonly number[],
+  successors: readonly number[],
+  slot: string,
+): Promise<(QualifiedTable & { readonly oid: string })[]> {
+  if (oids.length === 0) return [];
+  return selectRows(
+    sql,
+    `select c.oid::text, n.nspname as schema, c.relname as name
+     from pg_class c join pg_namespace n on n.oid = c.relnamespace, pg_replication_slots s
+     where c.oid = any ($1::oid[]) and s.slot_name = $3 and (${withinSlot('c')} or ${withinSlot('n')})
+       and not exists (select from pg_class where oid = any ($2::oid[]) and relnamespace = n.oid and xmin = c.xmin)`,
+    [oids, successors, slot],
+  );
+}
+
+/** The plain tables that may have got a child within the slot's log. The flag outlasts the child until the next ANALYZE. */
+export function findFormerParents(
+  sql: pg.Client,
+  tables: readonly MappedTable[],
+  slot: string,
+): Promise<{ readonly name: string; readonly oid: string; readonly xmin: string }[]> {
+  return selectRows(
+    sql,
+    `select name, oid::text, c.xmin::text from unnest($1::oid[], $2::text[]) t (oid, name) join pg_class c using (oid), pg_replication_slots s
+     where c.relkind = 'r' and c.relhassubclass and s.slot_name = $3 and ${withinSlot('c')}`,
+    [tables.map(({ table }) => table.oid), tables.map(({ table }) => table.name), slot],
+  );
+}
+
 /** The tables of `outbox` and of `outboxes`. */
 export async function findAllTables(
   sql: pg.Client,

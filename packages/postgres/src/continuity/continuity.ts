@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { advise, strandline, type Position, type SourceIdentity } from '@strandline/core';
+import { advise, strandline, type LogDoubt, type Position, type SourceIdentity } from '@strandline/core';
 import { savedPatterns } from '@strandline/source-kit';
 import { changedWithinSlot, isPublishedAlike } from '../catalog/coverage.js';
 import { findRecreated } from '../catalog/dropped-outbox.js';
 import { countExceptions, type ExceptionCount } from '../catalog/exceptions.js';
+import { findFormerParents } from '../catalog/outboxes.js';
 import { flushedEnd } from '../catalog/wal.js';
 import { READ_LATER, recover } from '../config/remedies.js';
 import { PostgresSourceError, type PostgresErrorCode } from '../config/errors.js';
@@ -15,6 +16,7 @@ import type { SlotAccess, ContinuityPoint } from './checkpoint.js';
 import { traceLineage } from './lineage.js';
 import { lostCommits } from './lost-commits.js';
 import type { ReadMark } from './read-mark.js';
+import { findRenamedOut } from './renamed-tables.js';
 import { tablesOf, type CheckedSession } from './session.js';
 import { findSwap } from '../catalog/table-swap.js';
 import type { SessionRequest } from './session-request.js';
@@ -32,6 +34,7 @@ const FINGERPRINT = [
   'partitions',
   'checkedIn',
   'outboxesVersion',
+  'outboxesOids',
   'exceptionsSince',
 ];
 
@@ -98,6 +101,8 @@ export async function checkContinuity(
     const since = (timeline === session.identity.timeline ? parseLsn(exceptionsSince) : null) ?? 0n;
     await check(altered, maxLsn(history.lsn, since));
   }
+  if (request.onDoubt !== undefined)
+    for (const doubt of await findOtherTables(session, from, access)) request.onDoubt(doubt);
   const ahead = request.onDoubt === undefined ? [] : await checkPartitions(session, request, from, access);
   const doubts = ahead.length === 0 ? null : { ahead, fingerprint: fingerprintOf(from.identity) };
   const tableSince = wasReplaced(from, session)
@@ -298,6 +303,31 @@ async function checkOutboxes(
   return true;
 }
 
+/** Finds former children and renamed tables. No comparison can settle these doubts, because the rows have left with their table. */
+async function findOtherTables(
+  { sql, table, outboxes, identity: now }: CheckedSession,
+  { identity: before }: ContinuityPoint,
+  { slot }: SlotAccess,
+): Promise<LogDoubt[]> {
+  const hadChild = table?.partitioned === false && before['partitions'] === '0' && now.partitions !== '0';
+  const doubts = hadChild ? [formerChild({ name: table.name, oid: now.tableOid, xmin: now.partitions })] : [];
+  if (outboxes === null || (before['outboxesVersion'] ?? outboxes.fingerprint) === outboxes.fingerprint)
+    return doubts;
+  return [
+    ...doubts,
+    ...(await findFormerParents(sql, outboxes.tables, slot)).map(formerChild),
+    ...(await findRenamedOut(sql, outboxes.tables, before, slot)),
+  ];
+}
+
+function formerChild({ name, oid, xmin }: Record<'name' | 'oid' | 'xmin', string>): LogDoubt {
+  return {
+    name: `child of ${oid} in ${xmin}`,
+    problem: `The table ${name} has had a child table, whose rows are not in the stream.`,
+    remedy: 'If the child still exists, insert its events into the outbox.',
+  };
+}
+
 /** Finds the changes that may have given the outbox rows through another table, of which no audit can tell whether they are events. */
 async function checkPartitions(
   session: CheckedSession,
@@ -306,13 +336,6 @@ async function checkPartitions(
   { slot, signal }: SlotAccess,
 ): Promise<DoubtAhead[]> {
   const [{ sql, table, identity: now }, before] = [session, from.identity];
-  // No comparison can settle this, because the rows have left with their table.
-  if (table?.partitioned === false && before['partitions'] === '0' && now.partitions !== '0')
-    request.onDoubt?.({
-      name: `child of ${now.tableOid} in ${now.partitions}`,
-      problem: `The table ${table.name} has had a child table, whose rows are not in the stream.`,
-      remedy: 'If the child still exists, insert its events into the outbox.',
-    });
   const doubts: DoubtAhead[] = [];
   const swap =
     table?.partitioned === true && wasReplaced(from, session) && (await findSwap(sql, before, now));

@@ -24,6 +24,7 @@ import { findReadableSlot } from './copied-slot.js';
 import { refuseLostCommits, type Resumption } from './lost-commits.js';
 import { refuseOtherPipeline, tableFields } from './whose-offset.js';
 import { checkNewEntries, readOutboxes, type OutboxesState } from './outboxes-state.js';
+import { formatOids } from './renamed-tables.js';
 import type { SessionRequest } from './session-request.js';
 
 /** An SQL session, with the catalog facts that were read and checked on it. */
@@ -138,7 +139,11 @@ async function identify(
     // Recovery then looks for a repeat of every id, not only of integers.
     ...(mayMove && { rowsMayMove: 'true' }),
     ...(allowsExceptions && { exceptionsSince: formatLsn(server.walEnd) }),
-    ...(outboxes && { outboxes: outboxes.set.description, outboxesVersion: outboxes.fingerprint }),
+    ...(outboxes && {
+      outboxes: outboxes.set.description,
+      outboxesVersion: outboxes.fingerprint,
+      outboxesOids: formatOids(outboxes.tables),
+    }),
   };
   return { ...found, outboxes, allowsExceptions, identity, clock };
 }

@@ -108,8 +108,7 @@ export function logTableChanges(log: Logger, before: readonly string[], now: rea
   const added = now.filter((table) => !former.has(table));
   const removed = before.filter((table) => !present.has(table));
   if (added.length > 0) log.info({ tables: added }, 'found new outbox tables');
-  if (removed.length > 0)
-    log.warn({ tables: removed }, 'outbox tables were dropped or renamed; continuing with the others');
+  if (removed.length > 0) log.info({ tables: removed }, 'outbox tables were dropped or renamed');
 }
 
 /** Names a few tables in a message. */
