@@ -85,20 +85,26 @@ export interface MysqlConfig extends ReaderConfig {
   readonly serverId: number | null;
   readonly metadata: 'full' | 'minimal';
   readonly undecidedXa: 'refuse' | 'ignore';
-  /** The pipeline's name, if reading stops where the outbox was dropped. Otherwise that is a warning. Not an option. */
-  readonly stopsAtDrop?: string | undefined;
+  /** Set if reading stops where the outbox was dropped. Otherwise it goes on, since the log lacks no event there. Not an option. */
+  readonly stopsAtDrop?: DropStop | undefined;
   /** Set for a pipeline with a SQL store. */
   readonly defaults?: SourceDefaults;
 }
 
-/** For a pipeline with a SQL store. One that starts at the oldest binlog must pass the drops that preceded it. */
+export interface DropStop {
+  readonly pipeline: string;
+  /** The pipeline starts at the oldest binlog. A reset would lead it to the same drop again, so an operator can accept the drop. */
+  readonly isDoubt: boolean;
+}
+
+/** For a pipeline with a SQL store. */
 export function withDefaults(config: MysqlConfig, defaults: SourceDefaults): MysqlConfig {
   const { start, firstStart = 'now' } = config;
   return {
     ...config,
     defaults,
     ...(start === null && { firstStart }),
-    ...((start ?? firstStart) !== 'earliest' && { stopsAtDrop: defaults.pipeline }),
+    stopsAtDrop: { pipeline: defaults.pipeline, isDoubt: (start ?? firstStart) === 'earliest' },
   };
 }
 

@@ -1,4 +1,4 @@
-import { droppedOrCopied } from '@strandline/core';
+import { droppedOrCopied, type LogDoubt } from '@strandline/core';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
 import { effectsOf } from '../catalog/statement-effects.js';
 import { sameName, type TableFacts } from '../catalog/table.js';
@@ -41,6 +41,14 @@ export class DropTracker {
       }
     }
     return isAnew;
+  }
+
+  doubt(place: string): LogDoubt {
+    return {
+      name: `outbox dropped at ${place}`,
+      problem: `The outbox ${this.#table.label} or its database was dropped at ${place}. The later events are those of another table, which may have the same keys and ids, or rows that the log lacks.`,
+      remedy: '',
+    };
   }
 
   error(pipeline: string): Error {

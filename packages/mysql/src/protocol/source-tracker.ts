@@ -1,6 +1,7 @@
 import type { OnDoubt } from '@strandline/core';
 import type { SourceTables } from '../catalog/source-tables.js';
 import type { QualifiedName } from '../catalog/sql-tokens.js';
+import type { DropStop } from '../config/config.js';
 import type { Flavour } from '../position/gtids.js';
 import { DropTracker } from './drop-tracker.js';
 import type { Gap } from './log-errors.js';
@@ -12,19 +13,16 @@ export class SourceTracker {
   readonly #single: OutboxTracker | null;
   readonly #several: OutboxTracker | null;
   readonly #drops: DropTracker | null;
-  /** The pipeline that must stop where the outbox was dropped. Without one, that is a warning. */
-  readonly #stopping: string | null;
-  readonly #warn: Warn;
+  readonly #stopping: DropStop | null;
 
   constructor(
     { table, outboxes }: SourceTables,
     flavour: Flavour,
     warn: Warn,
-    stopping: string | null = null,
+    stopping: DropStop | null = null,
   ) {
     this.#drops = table && new DropTracker(table);
     this.#stopping = stopping;
-    this.#warn = warn;
     this.#single = table && new OutboxTracker(table, flavour, warn);
     const all = outboxes?.present ?? [];
     const several = outboxes && {
@@ -42,7 +40,7 @@ export class SourceTracker {
 
   /** Whether the outbox has lost its name. A dump that resumes meanwhile must read the statement that took it. */
   get renamed(): boolean {
-    return this.#single?.renamed === true || (this.#stopping !== null && this.#drops?.isDropped === true);
+    return this.#single?.renamed === true || this.#drops?.isDropped === true;
   }
 
   isOutbox(name: QualifiedName): boolean {
@@ -58,11 +56,9 @@ export class SourceTracker {
 
   /** Returns the gap that the statement may leave in the stream, if any. Throws if reading must stop at a dropped outbox. */
   apply(statement: LoggedStatement, onDoubt: OnDoubt): Gap | null {
-    if (this.#drops?.apply(statement.query, statement.schema) === true) {
-      if (this.#stopping !== null) throw this.#drops.error(this.#stopping);
-      this.#warn(
-        'The outbox or its database was dropped. The log has the events from before and after that.',
-      );
+    if (this.#stopping !== null && this.#drops?.apply(statement.query, statement.schema) === true) {
+      if (!this.#stopping.isDoubt) throw this.#drops.error(this.#stopping.pipeline);
+      onDoubt(this.#drops.doubt(statement.place));
     }
     const gaps = [this.#single?.apply(statement, onDoubt), this.#several?.apply(statement, onDoubt)];
     return gaps[0] ?? gaps[1] ?? null;

@@ -27,8 +27,8 @@ export async function refuseDroppedOutbox(
   { signal, dryRun = false, isConfirmed = false }: StartRequest,
 ): Promise<void> {
   const { table, facts } = live;
-  const { stopsAtDrop: pipeline } = live.config;
-  if (table === null || pipeline === undefined || isConfirmed) return;
+  const { stopsAtDrop: stop } = live.config;
+  if (table === null || stop === undefined || stop.isDoubt || isConfirmed) return;
   const isOlder = (await readTableAge(sql, table)) > Date.now() - Date.parse(savedAt) + AGE_PRECISION;
   if (isOlder && !dryRun) return;
   const { start } = await checkBeforeDump(live, sql, from);
@@ -39,7 +39,7 @@ export async function refuseDroppedOutbox(
   const statement = (text: string, database: string): void => {
     if (!tracker.apply(text, database)) return;
     if (dryRun || effectsOf(text, database).some(({ kind }) => kind === 'dropDatabase'))
-      found.abort(tracker.error(pipeline));
+      found.abort(tracker.error(stop.pipeline));
   };
   const scan = { start: facts.gtids ? start : start.at, end: end.at, statement };
   const ends = [signal, found.signal, ...(isOlder ? [AbortSignal.timeout(GLANCE)] : [])];
