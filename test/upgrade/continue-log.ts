@@ -21,7 +21,8 @@ export async function continueWal(db: GoldenDatabase, slot: string, log: UnreadL
 
 /**
  * The server becomes a promoted replica that has purged its binlog up to the start of the unread log. Its events keep their
- * GTIDs, and the transactions between them are left without rows.
+ * GTIDs, and the transactions between them are left without rows. MySQL also keeps the last transaction that was read, as the server of
+ * an upgrade does. A log that begins exactly behind it could follow files without GTIDs, which is a doubt.
  */
 export async function continueBinlog(db: GoldenDatabase, log: UnreadLog): Promise<void> {
   const statements = db.kind === 'mysql' ? mysqlLog(log) : mariadbLog(log);
@@ -36,9 +37,9 @@ function mysqlLog(log: UnreadLog): string[] {
   return [
     'create table if not exists other_writes (n int)',
     'reset binary logs and gtids',
-    `set global gtid_purged = '${[executed, gtid].filter(Boolean).join()}'`,
-    ...transactions(log).flatMap((insert, index) => [
-      `set gtid_next = '${origin}:${String(number + index + 1)}'`,
+    `set global gtid_purged = gtid_subtract('${[executed, gtid].filter(Boolean).join()}', '${origin}:${String(number)}')`,
+    ...[null, ...transactions(log)].flatMap((insert, index) => [
+      `set gtid_next = '${origin}:${String(number + index)}'`,
       'begin',
       // An empty transaction of another server would look like a skipped one.
       insert ?? 'insert into other_writes values (1)',

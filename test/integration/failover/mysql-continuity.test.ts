@@ -336,6 +336,21 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
     await app.delivered(1, 2);
   });
 
+  test('a start at the oldest binlog stops at a dropped outbox until that is accepted', async () => {
+    await using app = await InitProject.create(await stock(kind), undefined, '--start', 'earliest');
+    await app.deliver(1);
+    await app.sql(row(2), 'drop table outbox');
+    await app.sql(
+      'create table outbox (id bigint primary key auto_increment, k varchar(64), payload text)',
+      row(3),
+    );
+    await app.start();
+    const error = await app.failure('PIPELINE_LOG_DOUBT');
+    expect(app.ids).not.toContain(3);
+    await app.accept(error);
+    await app.delivered(1, 2, 3);
+  });
+
   test('a view of another table in its place stops it', async () => {
     await using app = await InitProject.create(await stock(kind));
     await app.deliver(1);
@@ -662,7 +677,7 @@ describe('transactions that leave no trace in the GTIDs', () => {
     await stopsUntilRepaired(app, 3);
   });
 
-  test.each(['kept', 'purged'])(
+  test.each(['kept', 'purged', 'never had, as a clone'])(
     'so do such files that a promoted replica has %s',
     async (files) => {
       await using elsewhere = await testDatabase();
@@ -675,6 +690,12 @@ describe('transactions that leave no trace in the GTIDs', () => {
       await topology.failOver();
       await withoutGtids(app, 2);
       if (files === 'purged') await purge(app);
+      else if (files !== 'kept')
+        await app.sql(
+          'set @executed = @@global.gtid_executed',
+          'reset binary logs and gtids',
+          'set global gtid_purged = @executed',
+        );
       await stopsUntilRepaired(app, 2);
     },
     120_000,

@@ -55,7 +55,10 @@ function fileNumber(file: string): number {
   return Number(file.slice(file.lastIndexOf('.') + 1));
 }
 
-/** Whether another MySQL server has lost the file that the position is in, or continues without GTIDs after that file. */
+/**
+ * Whether another MySQL server lacks the file that the position is in, or continues without GTIDs after that file. A clone lacks it too,
+ * although it has purged nothing: its donor may have written rows without GTIDs.
+ */
 async function passesFiles({ sql, facts, files: { names } }: Subject, executed: string): Promise<boolean> {
   let [low, high] = [0, names.length];
   while (low < high) {
@@ -65,8 +68,7 @@ async function passesFiles({ sql, facts, files: { names } }: Subject, executed: 
     else low = middle + 1;
   }
   const later = names.slice(low).map((file) => ({ file, offset: 4 }));
-  // A log that still has its first file has purged none.
-  return (low === 0 && fileNumber(names[0] ?? '') > 1) || startsAnonymous(sql, later);
+  return low === 0 || startsAnonymous(sql, later);
 }
 
 /**
