@@ -402,10 +402,9 @@ export class World implements Facts {
     );
   }
 
-  /** A failover has undone its deletion, and not the expiry of its entry. */
+  /** A failover has undone its deletion, and not the expiry of its entry. With a shared store, that write can be on its way. */
   mayBeForgotten(row: Row): boolean {
-    const { expires, sharedStore } = this.scenario.setup;
-    return expires && !sharedStore && this.faults.undeleted.has(row);
+    return this.scenario.setup.expires && this.faults.undeleted.has(row);
   }
 
   isDisguised({ id, key, n }: Row): boolean {
