@@ -28,8 +28,9 @@ export function mayHaveChangedServer(timeline: Timeline): boolean {
 export async function isUnchecked(timeline: Timeline, { after }: Stretch): Promise<boolean> {
   const { request, notes, state, steps } = timeline;
   const former = formerServers(timeline);
-  // The note is absent if no owner has run on this server yet, or only one of version 0.4.0 or older.
-  const since = notes.serverSince(state.identity) ?? steps.at(-1)?.end ?? state.head;
+  // Version 0.4.0 and older left no note. If no owner has run on this server yet, none of its log is checked.
+  const last = steps.findLast(({ span }) => isSameLog(span.identity, state.identity, 'same'));
+  const since = notes.serverSince(state.identity) ?? last?.end ?? state.head;
   if (former.length === 0 || !timeline.isInLog(after)) return false;
   if (isLogPosition(since) && timeline.compare(after, since) >= 0) return false;
   const recovery = await request.source.recovery?.(request.opening);

@@ -117,7 +117,7 @@ export async function earlierInserts(
     }
     const plan = planNoteOf(event, records.notes);
     const isSuspect = plan?.suspectsReuse === true || hasReusedIds(records, event);
-    if (isSuspect && isFromTable(event) && !isUndeliverable(event))
+    if (isSuspect && isFromTable(event) && !isLogPosition(event.position) && !isUndeliverable(event))
       for (const [index, one] of inserts.entries())
         if (fitsManyRows(one)) inserts[index] = { ...one, isGone: true };
     const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
@@ -167,10 +167,11 @@ export function isOtherThanForgotten(records: Records, event: OutboxEvent, inser
   if (isComparable || !isLogPosition(position)) return false;
   const compare: Compare = (a, b) => stream.compare(a, b);
   const here = spans.filter(({ identity }) => isSameServer(identity, stream.identity));
-  const reaching = logSpans(here.map(beforeExpiry), compare).filter(
+  if (here.length === 0) return false;
+  const reaching = logSpans(spans.map(beforeExpiry), compare).filter(
     ({ through }) => compare(position, through) <= 0,
   );
-  if (here.length === 0 || reaching.some(({ after }) => compare(after, position) < 0)) return false;
+  if (reaching.some(({ after }) => compare(after, position) < 0)) return false;
   // Expiry keeps the furthest span, and the origin outlasts the first.
   const { origin } = notes;
   const isOutside =

@@ -94,6 +94,15 @@ export function isAlike(insert: Insert, event: OutboxEvent, rules: Circumstances
   return !differs({ stamp, checksum, content }, event, rules);
 }
 
+/** Like `isAlike`, whatever the content is. An undeliverable row has none on record, and perhaps no key. */
+export function hasKeyOf(insert: Insert, event: OutboxEvent, rules: Circumstances): boolean {
+  return isAlike(
+    insert.checksum === UNDELIVERABLE_CHECKSUM ? insert : { ...insert, checksum: null },
+    event,
+    rules,
+  );
+}
+
 /**
  * Of the inserts that have had the event's id, the one that the event delivers again. Undefined if it is another one.
  *

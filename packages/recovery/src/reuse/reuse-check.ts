@@ -22,6 +22,7 @@ import {
   type Records,
 } from './earlier-inserts.js';
 import {
+  hasKeyOf,
   insertBefore,
   insertOf,
   isAlike,
@@ -179,7 +180,7 @@ export class ReuseCheck implements IdCheck {
     // A row may have been updated before it was read from the table, so only its key can show that it is another one.
     const mayBeOwnRow = (one: Insert): boolean =>
       (isFromTable(event) || (isFromTable(one) && timeOf(one) >= timeOf(event))) &&
-      (isUndeliverable || isAlike({ ...one, checksum: null }, event, this.#rules));
+      (isUndeliverable || hasKeyOf(one, event, this.#rules));
     const rivals = others.filter((one) => one.reuse === undefined && !mayBeOwnRow(one));
     const highest = this.#parts.seen.highest(event.table);
     const suspect = { id: integerOf(event.id, event.table) ?? Infinity, wasRead: false, highest };
@@ -275,7 +276,7 @@ export class ReuseCheck implements IdCheck {
   #likeness(last: Insert, event: OutboxEvent): Reuse['likeness'] {
     if (isFromTable(event) || last.isGone === true) return 'none';
     if (isAlike(last, event, this.#rules)) return 'content';
-    return isAlike({ ...last, checksum: null }, event, this.#rules) ? 'key' : 'none';
+    return hasKeyOf(last, event, this.#rules) ? 'key' : 'none';
   }
 
   async #stop(name: string, reuse: Reuse): Promise<Error> {

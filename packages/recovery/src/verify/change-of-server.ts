@@ -94,12 +94,17 @@ export async function refuteLog(
   context: VerifyContext,
   before: 'start' | 'repair',
 ): Promise<PipelineError | null> {
-  if (!(await isUnproven(context.recovery, await loadProgress(context.config)))) return null;
-  return checkLog(context, before).catch((error: unknown) => {
+  const progress = await loadProgress(context.config);
+  if (!(await isUnproven(context.recovery, progress))) return null;
+  const refuted = await checkLog(context, before).catch((error: unknown) => {
     // A repair finds the gap again, and takes the rows from the table.
     if (before === 'repair' && context.recovery.gapOf(error) !== null) return null;
     throw error;
   });
+  if (refuted === null) return null;
+  // If the SQL store has gone back meanwhile, the history lacks events that the offset had settled.
+  const { owner } = await loadProgress(context.config);
+  return owner?.checkpoint?.id === progress.owner?.checkpoint?.id ? refuted : refuteLog(context, before);
 }
 
 function refutation(problem: string): PipelineError {

@@ -1,5 +1,6 @@
 import {
   isSameTime,
+  keyChecksumOf,
   UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type OutboxEvent,
@@ -62,12 +63,13 @@ type Context = VerifyContext & { readonly mayBeReused: (id: string) => boolean }
 type Scan = () => AsyncIterable<readonly string[]>;
 
 interface ParkedKey {
-  readonly first: WaitingLetter;
   /**
-   * The first dead letter may be a corrected row that has moved to this key. Such a row is stored as an overflow, and
-   * can be older than the key's events in memory.
+   * The dead letters that end the key's events in memory. That is the first, unless it may be a corrected row that has moved to
+   * this key. Such a row is stored as an overflow, and can be older than those events, so the next dead letter counts too.
    */
-  readonly mayBeMoved: boolean;
+  readonly front: Set<WaitingLetter>;
+  /** All dead letters so far may have moved. */
+  mayBeMoved: boolean;
   /** The ids of its dead letters that precede the log. */
   readonly letters: string[];
   /** The number in the plan of the key's last row that the repair will deliver or store. */
@@ -134,11 +136,13 @@ export class ParkedKeys {
       const { key } = letter.event;
       if (isAhead(letter) && !omitted.has(letter)) continue;
       const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
-        first: letter,
-        mayBeMoved: letter.reason === 'overflow' && !(await isRecordedWithKey(context, letter)),
+        front: new Set(),
+        mayBeMoved: true,
         letters: [],
         unsettled: new Map(),
       };
+      if (parkedKey.mayBeMoved) parkedKey.front.add(letter);
+      parkedKey.mayBeMoved &&= letter.reason === 'overflow' && (await mayHaveMoved(context, letter));
       parkedKey.letters.push(letter.id);
       if (omitted.has(letter)) parkedKey.parkedAt = 0;
       parked.#keys.set(key, parkedKey);
@@ -194,9 +198,9 @@ export class ParkedKeys {
     // repair has stored. Repositioning a dead letter, even to its own position, prevents that.
     for (const { id, event } of this.#repeated)
       await deadLetters.reposition?.(pipeline, [id], event.position);
-    // A dead letter whose row is gone is older than the table's rows, unless it has moved to its key ahead of them.
-    for (const { first, mayBeMoved, letters, parkedAt: row } of this.#keys.values())
-      if (row !== undefined && (mayBeMoved || (await inTable(this.#context, [first])).length > 0))
+    // A dead letter whose row is gone is older than the table's rows.
+    for (const { front, letters, parkedAt: row } of this.#keys.values())
+      if (row !== undefined && (await inTable(this.#context, [...front])).length > 0)
         await deadLetters.reposition?.(pipeline, letters, repairPosition({ ...plan, row }));
   }
 
@@ -224,20 +228,23 @@ export class ParkedKeys {
 
 /** Notes that a row of the plan precedes a dead letter of its key. */
 function parkAfter(key: ParkedKey, letter: WaitingLetter, row: number | undefined): void {
-  const counts = letter === key.first || key.mayBeMoved;
-  if (counts && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
+  if (key.front.has(letter) && row !== undefined) key.parkedAt = Math.max(key.parkedAt ?? 0, row + 1);
 }
 
 /**
- * Whether the history has recorded the dead letter's event with the same key, so that it has not moved from another
- * key. An entry that a later repair has made of the corrected row does not count, because it has another transaction.
+ * False if the history has recorded the dead letter's event with the same key. An entry that a later repair has made of the corrected
+ * row does not count, because it has another transaction. A row that has no record at all was stored just before a crash, and so
+ * was not corrected since.
  */
-async function isRecordedWithKey(
-  { history, pipeline }: VerifyContext,
+async function mayHaveMoved(
+  { history, outbox, pipeline }: VerifyContext,
   { event }: WaitingLetter,
 ): Promise<boolean> {
-  const recorded = await history.lookUp(pipeline, [event.id], { entries: true });
-  return (recorded.get(event.id)?.entries ?? []).some(
+  const recorded = (await history.lookUp(pipeline, [event.id], { entries: true })).get(event.id);
+  if (recorded === undefined) return (await outbox.existing([event.id])).length === 0;
+  const { entries = [], expiredStamp } = recorded;
+  if (entries.length === 0) return expiredStamp?.keyChecksum !== keyChecksumOf(event.key);
+  return !entries.some(
     ({ key, transaction }) => key === event.key && isSameTime(transaction, event.transaction),
   );
 }

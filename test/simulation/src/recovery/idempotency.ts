@@ -27,6 +27,8 @@ export class IdempotencyKeys {
   readonly #world: World;
   readonly #uses = new Map<string, Use[]>();
   #hasStopped = false;
+  /** The same, unless a restore has taken the stop back. */
+  #knowsOfReuse = false;
   /** Every entry that the store's history has had, and the key of each row. A restore takes both back. */
   #recorded = new Set<string>();
   #keys = new Map<Row, { readonly key: string; readonly use: Use }>();
@@ -41,9 +43,9 @@ export class IdempotencyKeys {
   }
 
   backUp(): () => void {
-    const [recorded, keys] = [new Set(this.#recorded), new Map(this.#keys)];
+    const [recorded, keys, knowsOfReuse] = [new Set(this.#recorded), new Map(this.#keys), this.#knowsOfReuse];
     return () => {
-      [this.#recorded, this.#keys] = [recorded, keys];
+      [this.#recorded, this.#keys, this.#knowsOfReuse] = [recorded, keys, knowsOfReuse];
     };
   }
 
@@ -60,7 +62,7 @@ export class IdempotencyKeys {
     if (use === undefined) {
       for (const other of uses) {
         // The row was reported as lost, so its id never came again for the pipeline, and the other's record has expired.
-        const isUnseen = oracle.excuses.has(row) && !this.#hasStopped && this.#isForgotten(other.row);
+        const isUnseen = oracle.excuses.has(row) && !this.#knowsOfReuse && this.#isForgotten(other.row);
         const isStored = (!isUnseen && this.#isRecorded(other)) || this.#world.letterOf(other.row) !== null;
         // A process of 0.7.0 gives the plain key even to an id that was accepted as reused, so the changelog forbids it then.
         const isByOldProcess = !other.isChecked && this.#hasStopped && this.#world.wasHistoryOff;
@@ -94,7 +96,7 @@ export class IdempotencyKeys {
     };
     // A late commit with a very low id cannot be told from a counter that has started over.
     const isFarBelow = ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#mayLackRecords;
-    this.#hasStopped = true;
+    this.#hasStopped = this.#knowsOfReuse = true;
     if (exempt('unrecordedId', isFarBelow)) return;
     if (ofId.length < 2 || ofId.every(isSettledOn))
       if (!exempt('unacceptedReformat', this.#world.wereTextsRestored || this.#world.hasUnaccepted))

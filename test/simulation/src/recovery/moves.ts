@@ -38,6 +38,8 @@ export class Moves {
     const [saved, checkpoint] = [offsets.saved(PIPELINE), store.letters.checkpoint(PIPELINE)];
     if (saved?.revision !== 0 || (lost?.revision ?? 0) === 0) return;
     if (checkpoint?.watermark !== lost?.watermark || lost?.watermark === saved.watermark) return;
+    // A repair that has followed the move ends at the same position.
+    if (lost?.watermark.includes(`"${saved.watermark}"`) === true) return;
     this.#expected = { watermark: saved.watermark, mustApply: false, faults: faults.count };
   }
 

@@ -30,7 +30,7 @@ interface RouteReaderOptions extends Pick<
    * is read.
    */
   readonly log: LogReader | null;
-  /** Passes over entries whose rows are gone. */
+  /** Passes over entries whose rows are gone, if the planning has reported that. */
   readonly isLenient: boolean;
   /** Called when the reader is closed. */
   readonly release: () => Promise<unknown>;
@@ -121,7 +121,9 @@ export class RouteReader implements LogReader {
     for await (const { events, failed } of pages) {
       if (!isChecked) await this.#checkNotExpired(leg, step);
       isChecked = leg.restored !== undefined;
-      if (failed[0] !== undefined && !isLenient) throw unrestorableError(failed[0], 0, omissions);
+      // A row that was deleted since the planning is in no omission. The next attempt reports it.
+      const unreported = failed.find(({ entry }) => !isLenient || leg.mayLack?.(entry.key) !== true);
+      if (unreported !== undefined) throw unrestorableError(unreported, 0, omissions);
       yield {
         events: events.map((event) => at(event, timeline.positionIn(step, event.position))),
         passed: null,

@@ -21,6 +21,8 @@ export interface Leg extends Stretch {
   readonly source: 'history' | 'log';
   /** Its events in pages, if the planning had room to keep them. */
   readonly restored?: readonly (readonly OutboxEvent[])[] | undefined;
+  /** Whether the planning has reported that this key may lack events of the leg. */
+  readonly mayLack?: (key: string) => boolean;
 }
 
 /** The memory that an event takes beside its content. */
@@ -147,7 +149,8 @@ async function legsOf(stretch: Stretch, request: RouteRequest): Promise<readonly
   }
   if (onUnrestorable === undefined) omissions.add(unrestorableError(first, count - 1, omissions));
   else for (const failed of failures) onUnrestorable(failed);
-  return [{ ...stretch, source: 'history' }];
+  const keys = new Set(failures.map(({ entry }) => entry.key));
+  return [{ ...stretch, source: 'history', mayLack: (key) => onUnrestorable === undefined || keys.has(key) }];
 }
 
 async function unrestorableIn(

@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** Failovers and restores. */
@@ -1205,5 +1206,13 @@ export const failovers: readonly Found[] = [
         ],
       },
     ),
+  },
+  {
+    name: 'a replay read past the history on a server that no owner had checked',
+    scenario: recoveryScenarioOf(917009556),
+  },
+  {
+    name: 'the SQL store was restored during the check of a new server',
+    scenario: recoveryScenarioOf(917014915),
   },
 ];

@@ -742,4 +742,8 @@ export const parkedKeys: readonly Found[] = [
     name: 'a corrected row had moved ahead of a held event, and was gone when the log was lost',
     scenario: recoveryScenarioOf(914001063),
   },
+  {
+    name: 'the first dead letters had no entries, and a skipped row lay before later ones',
+    scenario: recoveryScenarioOf(917004302),
+  },
 ];

@@ -1073,4 +1073,25 @@ export const replays: readonly Found[] = [
     name: 'a replay read a skipped part of the log ahead of its repair',
     scenario: recoveryScenarioOf(900902135),
   },
+  {
+    name: 'rows are deleted between the planning and the reading of a replay that may be incomplete',
+    scenario: scenario(
+      1,
+      { log: 'slot' },
+      {
+        commits: [commit(100, 'abc')],
+        commands: [
+          {
+            at: 1_000,
+            kind: 'replay',
+            from: 'earliest',
+            key: null,
+            option: 'allowIncomplete',
+            killAfter: null,
+          },
+        ],
+        faults: [{ at: 1_070, kind: 'reuse ids', down: 0 }],
+      },
+    ),
+  },
 ];

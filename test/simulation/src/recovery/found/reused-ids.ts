@@ -235,4 +235,12 @@ export const reusedIds: readonly Found[] = [
     name: 'only a dead letter had the id of a row that a replay read from the table',
     scenario: recoveryScenarioOf(914019164),
   },
+  {
+    name: 'a corrected row had moved to its key after a repair, among reused ids',
+    scenario: recoveryScenarioOf(916031986),
+  },
+  {
+    name: 'only a span of the former server covered a forgotten event',
+    scenario: recoveryScenarioOf(917009954),
+  },
 ];
