@@ -70,6 +70,7 @@ export async function findRemains(
     const search = { ...context, pipeline: given.reader.pipeline, stored: new StoredKeys(keys, own) };
     remains.push(
       ...(await inHistory(search, given, own, left)),
+      ...(await inOtherHistory(search, given, listing)),
       ...(await inDeadLetters(search, own)),
       ...(await inControls(search)),
       ...(await inLists(search)),
@@ -130,6 +131,26 @@ async function inHistory(
     ),
     ...named(pipeline, [...kept], 'The history could not remove the keys of the events', expire),
   ];
+}
+
+/**
+ * A pipeline whose keys may differ is erased by ids, and the erasing pipeline may have forgotten some. An entry with the same key
+ * text may then be one of those events.
+ */
+async function inOtherHistory(
+  { config, store, pipeline }: Search,
+  { reader, unknown }: GivenKeys,
+  { pruned }: Listing,
+): Promise<Remainder[]> {
+  const found: string[] = [];
+  for await (const page of entriesOfKeys(store, pipeline, [...unknown.intersection(pruned)])) {
+    const ids = page.map(({ id }) => reader.ownIdOf(id));
+    const known = await store.lookUp(config.name, ids);
+    found.push(...ids.filter((id) => !known.has(id)));
+  }
+  const problem =
+    'Its history has the same keys, perhaps with another meaning, for events that the erasing pipeline has forgotten';
+  return named(pipeline, found, problem, 'If they are the same keys, erase them with that pipeline too.');
 }
 
 async function inDeadLetters(search: Search, keys: ReadonlySet<string>): Promise<Remainder[]> {

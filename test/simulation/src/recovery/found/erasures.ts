@@ -132,4 +132,8 @@ export const erasures: readonly Found[] = [
     name: 'a failover lost the marks of an erasure that went on to replace the keys',
     scenario: recoveryScenarioOf(900901874),
   },
+  {
+    name: 'a stopped pipeline had entries of a key that the erasing one had forgotten',
+    scenario: recoveryScenarioOf(918008014),
+  },
 ];
