@@ -63,6 +63,7 @@ export class Releaser {
       config,
       log,
       signal: parts.stopping,
+      replacedAmong: async (events) => (await context.ids?.replacedAmong(events)) ?? [],
       write,
       into: (key, store) => this.#moveInto(key, store),
     });

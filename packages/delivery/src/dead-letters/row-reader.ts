@@ -1,7 +1,7 @@
 import type { Logger, OutboxEvent } from '@strandline/core';
 import type { PipelineConfig } from '../config/config.js';
 import type { CompleteOutbox } from '../support/complete-ports.js';
-import { currentRows } from '../support/current-rows.js';
+import { currentRows, type ReplacedAmong } from '../support/current-rows.js';
 
 /** Reads the rows of undeliverable events for any number of keys, on one connection that is open only while they wait. */
 export class RowReader {
@@ -15,12 +15,12 @@ export class RowReader {
   }
 
   /** See `currentRows`. Every result is null for a source without a table. */
-  read(events: readonly OutboxEvent[]): Promise<(OutboxEvent | null)[]> {
+  read(events: readonly OutboxEvent[], replacedAmong?: ReplacedAmong): Promise<(OutboxEvent | null)[]> {
     this.#waiting += 1;
     const rows = this.#last.then(async () => {
       try {
         this.#outbox ??= await this.#open();
-        return await currentRows(this.#outbox, events);
+        return await currentRows(this.#outbox, events, replacedAmong);
       } finally {
         this.#waiting -= 1;
         if (this.#waiting === 0) await this.#close();

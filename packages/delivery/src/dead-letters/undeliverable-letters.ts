@@ -9,6 +9,7 @@ import {
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { PipelineConfig } from '../config/config.js';
+import type { ReplacedAmong } from '../support/current-rows.js';
 import { errorFields } from '../support/error-fields.js';
 import { isRetryable } from '../support/errors.js';
 import { UNKNOWN_KEY, withError, withFields } from '../support/undeliverable.js';
@@ -27,6 +28,7 @@ interface UndeliverableLettersOptions {
   readonly config: PipelineConfig;
   readonly log: Logger;
   readonly signal: AbortSignal;
+  readonly replacedAmong?: ReplacedAmong;
   /** Runs a call of the store. Null means that the session is ending. */
   readonly write: DeadLetterTable['write'];
   /** Runs `store` when the key can take dead letters, with the position that they must have, if any. Null as for `write`. */
@@ -134,7 +136,7 @@ export class UndeliverableLetters {
     const hasEnded = (): boolean => signal.aborted;
     while (!hasEnded()) {
       try {
-        return await this.#rows.read(events);
+        return await this.#rows.read(events, this.#options.replacedAmong);
       } catch (error) {
         if (hasEnded()) break;
         log.warn({ err: errorFields(error) }, 'cannot read the rows of undeliverable events again');

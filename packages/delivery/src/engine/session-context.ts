@@ -59,6 +59,8 @@ export interface IdCheck {
   check(): Promise<ReadonlyMap<OutboxEvent, IdVerdict>>;
   /** Undefined if the events of a call have their `reuse`. Otherwise it looks that up, and the call is put back. */
   prepare(input: Parameters<AnyHandler>[0]): Promise<typeof NOT_CALLED> | undefined;
+  /** As in `currentRows`. */
+  replacedAmong(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]>;
   /** For a reader beyond the window: a test that must be given each event, and is true if its id is certainly new. */
   lookAhead(): (event: OutboxEvent) => boolean;
 }

@@ -16,6 +16,9 @@ export const ROWS_PER_QUERY = 500;
 
 type Rows = readonly (OutboxEvent | null)[];
 
+/** Returns the events whose ids later inserts have taken. */
+export type ReplacedAmong = (events: readonly OutboxEvent[]) => Promise<readonly OutboxEvent[]>;
+
 /** For a row that is read from the table. As in a start snapshot, its transaction is unknown and its time is that of reading. */
 export function referenceOf(id: string, position: Position, ordinal: number): RowReference {
   return {
@@ -56,16 +59,18 @@ export async function* rowPages(
 export async function currentRows(
   outbox: CompleteOutbox | null,
   events: readonly OutboxEvent[],
+  replacedAmong?: ReplacedAmong,
 ): Promise<(OutboxEvent | null)[]> {
   const rows = await firstRows(outbox, events);
   const page = events.slice(0, rows.length);
+  const replaced = await replacedAmong?.(page);
   const remapped = (await outbox?.remap(page)) ?? [];
   return page.map((event, index) => {
     const [kept, row] = [remapped[index], rows[index]].map((one) => one && parkable(one));
     if (kept && !isUndeliverable(kept)) return kept;
     const content = kept ?? event;
     const record = { key: content.key, content, checksum: UNDELIVERABLE_CHECKSUM };
-    // Another row may have taken the id. One that does not differ counts as the corrected row, since no correction can be proven.
-    return row && !differs(record, row) ? row : (kept ?? null);
+    // No correction can be proven, so a row counts as the corrected one unless it differs, or is known to be a later one.
+    return row && !differs(record, row) && replaced?.includes(event) !== true ? row : (kept ?? null);
   });
 }

@@ -128,7 +128,8 @@ export function openGaps(
     // A gap ahead of the watermark needs no repair: the offset was moved back, and the log will fill the gap. If that
     // log is lost, a gap with an unfinished repair counts again, because the next repair replaces that one.
     const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
-    if (isAhead && !isUnscanned && !(hasGap && note?.state === 'compared')) continue;
+    const isReplaced = hasGap && (note?.state === 'compared' || (planOf(span) !== null && !reachesLog(span)));
+    if (isAhead && !isUnscanned && !isReplaced) continue;
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
     const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
     const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;

@@ -2,13 +2,12 @@ import {
   advise,
   keyChecksumOf,
   strandline,
-  UNDELIVERABLE_CHECKSUM,
   type DeadLetter,
   type HistoryEntry,
   type RowErasure,
 } from '@strandline/core';
 import { fingerprintOf, pages, parkable } from '@strandline/delivery';
-import { entryOf } from '../history/entries.js';
+import { entryOf, entryOfStored } from '../history/entries.js';
 import { sinceErasure } from '../history/erased-keys.js';
 import { expiredAmong } from '../history/expired-keys.js';
 import { HistoryNotes } from '../history/notes.js';
@@ -160,8 +159,7 @@ export async function* lettersOf(
 }
 
 export function entryOfLetter({ event, reason }: DeadLetter, key: string): HistoryEntry {
-  const entry = { ...entryOf(event, false), key, content: null };
-  return reason === 'undeliverable' ? { ...entry, checksum: UNDELIVERABLE_CHECKSUM } : entry;
+  return { ...entryOfStored(event, reason === 'undeliverable'), key, content: null };
 }
 
 /**

@@ -24,7 +24,7 @@ export function entryOf(event: OutboxEvent, payloads: boolean, filtered = false)
 }
 
 /** The entry of a dead letter's event. The stored event does not show whether it was undeliverable. */
-export function entryOfLetter(event: OutboxEvent, isUnread: boolean): HistoryEntry {
+export function entryOfStored(event: OutboxEvent, isUnread: boolean): HistoryEntry {
   return { ...entryOf(event, isUnread), ...(isUnread && { checksum: UNDELIVERABLE_CHECKSUM }) };
 }
 

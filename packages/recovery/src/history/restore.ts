@@ -56,6 +56,8 @@ export interface Restored {
 interface RecordedBy {
   readonly store: CompleteHistory | undefined;
   readonly pipeline: string;
+  /** As in `currentRows`. */
+  readonly replacedAmong?: Parameters<typeof currentRows>[2];
 }
 
 /**
@@ -105,7 +107,11 @@ export class Restorer {
   async corrected(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
     if (!events.some(isUndeliverable)) return events;
     const wanted = events.filter(isUndeliverable);
-    const rows = await currentRows(await (this.#outbox ??= this.#open()), wanted.map(parkable));
+    const rows = await currentRows(
+      await (this.#outbox ??= this.#open()),
+      wanted.map(parkable),
+      this.#history?.replacedAmong,
+    );
     const unread = wanted[rows.length];
     return events.slice(0, unread && events.indexOf(unread)).map((event) => {
       const row = isUndeliverable(event) ? rows.shift() : null;
@@ -131,7 +137,8 @@ export class Restorer {
     const rows = [...(await firstRows(outbox, bare))];
     const { store, pipeline = '' } = this.#history ?? {};
     const checked = [...(await withAccepted(store, pipeline, bare, rows))];
-    const current = partial.length === 0 ? [] : await currentRows(outbox, partial);
+    const current =
+      partial.length === 0 ? [] : await currentRows(outbox, partial, this.#history?.replacedAmong);
     const changes = { keysChangedAt: this.#keysChangedAt };
     const events: OutboxEvent[] = [];
     const failed: Unrestorable[] = [];

@@ -62,6 +62,22 @@ export function storedInserts(
   return firstItems(lists, pipeline, INSERTS, [...new Set(events.map(nameOf))]);
 }
 
+/** The events whose ids a later insert has taken, so that the table's row is not theirs. */
+export async function replacedAmong(
+  records: Pick<Records, 'lists' | 'pipeline'>,
+  events: readonly OutboxEvent[],
+): Promise<OutboxEvent[]> {
+  const stored = await storedInserts(records, events);
+  return events.filter((event) => {
+    const inserts = stored.get(nameOf(event)) ?? [];
+    const own = inserts.findIndex(({ transaction }) => isSameRecord(transaction, event.transaction));
+    // A repair's row may be the corrected one, although it has got a new key.
+    return (
+      own >= 0 && inserts.slice(own + 1).some((one) => !isFromTable(one) && one.reuse !== inserts[own]?.reuse)
+    );
+  });
+}
+
 /** By `nameOf`, every known insert that has had the id of one of the events. A filtered one does not count: its key was never used. */
 export async function earlierInserts(
   records: Records,
@@ -177,7 +193,7 @@ export function isOtherThanForgotten(records: Records, event: OutboxEvent, inser
   const isOutside =
     origin !== undefined &&
     isLogPosition(origin) &&
-    (reaching.length === 0 || (onlyServer(records) !== null && compare(position, origin) <= 0));
+    (reaching.length === 0 || (!notes.hasMoved && compare(position, origin) <= 0));
   const hasAllSpans = spans.every(
     (span, index) => span.id === index + 1 && here.includes(span) && (isLogSpan(span) || !hasExpired(span)),
   );

@@ -1,6 +1,7 @@
 import {
   compareIdentities,
   type HistoryEntry,
+  type LogDoubt,
   type LogReaderRequest,
   type OffsetSeed,
   type OutboxEvent,
@@ -8,31 +9,38 @@ import {
 } from '@strandline/core';
 import {
   deadLetterPages,
+  decodePosition,
   decodeProgress,
   inLog,
   isLogPosition,
-  repairOf,
   type Compare,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { entryOfLetter } from '../history/entries.js';
+import type { LogDoubts } from '../coverage/log-doubts.js';
+import { entryOfStored } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
 import { SeenIds } from '../history/seen-ids.js';
 import { beforeExpiry, hasFinished, logSpans } from '../history/spans.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import { integerOf } from '../support/id-runs.js';
 import { ReuseCheck } from './reuse-check.js';
-import { hasUnrecordedPast } from './unrecorded-ids.js';
+
+/** The planning compares the older rows too, but the table can be truncated afterwards. */
+const CHANGED_ROWS: LogDoubt = {
+  name: 'changed rows',
+  problem: 'Older rows of the outbox differ from the events that had their ids.',
+  remedy: '',
+};
 
 /**
  * The check for a replay of the pipeline's events. A replay can read what the pipeline has not: the log before, between and after
- * the spans, and the rows of an unfinished repair. Only those events are compared with the history.
+ * the spans, the rows of an unfinished repair, and the older rows of the table. Only those events are compared with the history.
  * Undefined without a history or a table.
  */
 export async function replayCheck(
   config: PipelineConfig,
   stream: SourceStream,
-  opening: Pick<LogReaderRequest, 'signal' | 'log'>,
+  opening: Pick<LogReaderRequest, 'signal' | 'log'> & { readonly doubts?: LogDoubts },
 ): Promise<ReuseCheck | undefined> {
   const [{ name: pipeline, history }, lists] = [config, listsOf(config)];
   const spans = lists && (await history?.store.state(pipeline))?.spans;
@@ -43,22 +51,15 @@ export async function replayCheck(
   const compare: Compare = (a, b) => stream.compare(a, b);
   const recorded = logSpans(ofThisLog.map(beforeExpiry), compare);
   const [notes, saved] = [await HistoryNotes.read(lists, pipeline), await config.offsets.load(pipeline)];
-  // A row of the table may then lie in a gap, and have taken a recorded id there.
-  const hasOpenGap =
-    hasUnrecordedPast(notes) ||
-    notes.gaps.values().some(({ state }) => state === 'open') ||
-    (saved !== null && (!decodeProgress(saved).isCommitted || repairOf(saved.watermark) !== null));
   const isPassed = ({ position }: Pick<OutboxEvent, 'position'>): boolean =>
     isLogPosition(position) && recorded.some(({ through }) => compare(position, through) <= 0);
-  // A failover can bring back a row from before the history, whose id a lost commit has had.
-  const hasFailedOver = ofThisLog.length < spans.length || notes.serverSince(stream.identity) !== undefined;
   const isChecked = ({ position }: OutboxEvent): boolean => {
     if (isLogPosition(position))
       return recorded.some(
         ({ after, through }) => compare(position, through) <= 0 && compare(after, position) < 0,
       );
-    const repair = repairOf(position);
-    return repair === null ? !hasFailedOver && !hasOpenGap : hasFinished(spans, repair.plan);
+    const place = decodePosition(position);
+    return place.kind === 'repair' ? hasFinished(spans, place.plan) : place.kind !== 'older row';
   };
   const seen = new SeenIds(spans, stream.identity);
   if (saved !== null && !isPassed({ position: stream.offset.watermark }))
@@ -66,11 +67,16 @@ export async function replayCheck(
       const id = integerOf(event.id, event.table);
       if (id !== null && !isPassed(event)) seen.add(event.table, id);
     }
-  const letters =
-    hasOpenGap || ofThisLog.at(-1) !== spans.at(-1) ? await lettersOf(config, seen, opening.signal) : [];
+  const hasRunHere =
+    ofThisLog.at(-1) === spans.at(-1) &&
+    saved !== null &&
+    decodeProgress(saved).isCommitted &&
+    isLogPosition(saved.watermark);
+  const letters = hasRunHere ? [] : await lettersOf(config, seen, opening.signal);
   const unwritten = (ids: ReadonlySet<string>): HistoryEntry[] => letters.filter(({ id }) => ids.has(id));
   const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten };
-  return new ReuseCheck({ ...records, config, seen, isChecked, isPassed, hasOpenGap });
+  const onChanged = (): void => opening.doubts?.note(CHANGED_ROWS);
+  return new ReuseCheck({ ...records, config, seen, isChecked, isPassed, onChanged });
 }
 
 /** Until the pipeline has run after a gap or a failover, a dead letter can be the only record of its id. See `checkLetters`. */
@@ -85,7 +91,7 @@ async function lettersOf(
       const id = integerOf(event.id, event.table);
       if (id === null) continue;
       seen.cover(event.table, id);
-      entries.push(entryOfLetter(event, reason === 'undeliverable'));
+      entries.push(entryOfStored(event, reason === 'undeliverable'));
     }
   return entries;
 }

@@ -9,7 +9,7 @@ import {
   type IdVerdict,
   type PipelineConfig,
 } from '@strandline/delivery';
-import { entryOf, entryOfLetter } from '../history/entries.js';
+import { entryOf, entryOfStored } from '../history/entries.js';
 import { ExpiredIds, type SeenIds } from '../history/seen-ids.js';
 import { INSERTS, REUSE, REUSED_UP_TO, type Insert, type Reuse } from '../ledger/records.js';
 import { IdRuns, integerOf, type IntegerId } from '../support/id-runs.js';
@@ -17,6 +17,7 @@ import {
   earlierInserts,
   isOtherThanForgotten,
   onlyServer,
+  replacedAmong,
   serverIn,
   storedInserts,
   type Records,
@@ -59,8 +60,8 @@ export interface ReuseCheckParts extends Records {
   readonly isChecked?: (event: OutboxEvent) => boolean;
   /** True for any other event that the pipeline will never read, and so never ask about. */
   readonly isPassed?: (event: OutboxEvent) => boolean;
-  /** Only in a replay. No repair has compared the table with the history since the last gap. */
-  readonly hasOpenGap?: boolean;
+  /** Only in a replay. Told of a row that differs from the recorded event, which the replay therefore lacks. */
+  readonly onChanged?: () => void;
 }
 
 /**
@@ -74,6 +75,7 @@ export interface ReuseCheckParts extends Records {
  * there, and so has the same key. A second truncation stops the pipeline again, because the id 1 has used up the answer.
  *
  * A repair's row that differs from all inserts of its id needs no answer, because the operator has confirmed its delivery.
+ * Nor does one that a replay reads from the table. If it was only updated, its new key merely repeats it.
  */
 export class ReuseCheck implements IdCheck {
   readonly #parts: ReuseCheckParts;
@@ -173,7 +175,7 @@ export class ReuseCheck implements IdCheck {
   async checkLetter(event: OutboxEvent, isUndeliverable: boolean): Promise<void> {
     const known = (await earlierInserts(this.#parts, [event])).get(nameOf(event)) ?? [];
     const isOwn = ({ transaction }: Insert): boolean => isSameRecord(transaction, event.transaction);
-    const entry = entryOfLetter(event, isUndeliverable);
+    const entry = entryOfStored(event, isUndeliverable);
     const { server = onlyServer(this.#parts), isGone } = known.find(isOwn) ?? {};
     const own = { ...insertOf(entry, server), ...(isGone && { isGone }) };
     const others = known.filter((one) => !isOwn(one));
@@ -202,6 +204,10 @@ export class ReuseCheck implements IdCheck {
       .then(() => NOT_CALLED);
   }
 
+  replacedAmong(events: readonly OutboxEvent[]): Promise<readonly OutboxEvent[]> {
+    return this.#reusedUpTo.size === 0 ? Promise.resolve([]) : replacedAmong(this.#parts, events);
+  }
+
   lookAhead(): (event: OutboxEvent) => boolean {
     const ahead = new Map<string, IdRuns>();
     return ({ id: text, table, position }) => {
@@ -228,7 +234,7 @@ export class ReuseCheck implements IdCheck {
 
   /** The event's insert, which is `own` or a changed copy unless it is among the earlier ones. Otherwise the stop. */
   #judge(event: OutboxEvent, own: Insert, suspect: Suspect, inserts: Insert[]): Insert | Stop {
-    const { notes, isChecked, isPassed, hasOpenGap } = this.#parts;
+    const { notes, isChecked, isPassed } = this.#parts;
     const answered = notes.all.each(REUSE).filter(([, { table, answer }]) => table === event.table && answer);
     const asNew = answered.findLast(
       ([name, reuse]) => coversAsNew(reuse, event, suspect.id) && !inserts.some(({ by }) => by === name),
@@ -249,11 +255,10 @@ export class ReuseCheck implements IdCheck {
     if (same !== undefined)
       return isSameRecord(same.transaction, own.transaction) ? same : { ...own, reuse: same.reuse };
     const reuse = reuseOf(event, own, inserts);
-    if (isFromTable(event) && (repairOf(event.position) !== null || hasOpenGap === true))
+    if (isFromTable(event) && repairOf(event.position) === null && last.isGone !== true)
+      this.#parts.onChanged?.();
+    if (isFromTable(event) && (repairOf(event.position) !== null || isChecked !== undefined))
       return { ...own, reuse, by: asNew?.[0] };
-    // A replay's row that equals no insert was updated, unless all of them are gone.
-    if (isFromTable(event) && isChecked !== undefined)
-      return inserts.findLast(({ isGone }) => isGone !== true) ?? { ...own, reuse };
     if (isPassed?.(event) === true) return { ...own, reuse };
     const likeness = this.#likeness(last, event);
     const ownAnswer = notes.all.get(REUSE, reuse)?.answer?.is;

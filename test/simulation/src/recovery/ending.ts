@@ -1,5 +1,6 @@
 import type { ReplaySummary } from '@strandline/pipeline';
 import { exempt } from '../exemptions.js';
+import type { Row } from './database.js';
 import { PIPELINE } from './oracle.js';
 import { pointOf } from './positions.js';
 import { replay } from './replaying.js';
@@ -57,9 +58,9 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     ofTable.some(({ id, key }) => id === row.id && key === row.key),
   );
   const rows = [...oracle.owed, ...world.effects.map(({ row }) => row), ...repaired];
-  const deleted = rows.filter((row) => !world.isInTable(row) && !world.erasures.isMarked(row));
+  const deleted = (): Row[] => rows.filter((row) => !world.isInTable(row) && !world.erasures.isMarked(row));
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
-  const lacksPayload = !scenario.setup.payloads && deleted.some(({ id }) => needed.has(id));
+  const lacksPayload = !scenario.setup.payloads && deleted().some(({ id }) => needed.has(id));
   const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));
   world.isReplayHandlerFixed = world.faults.wasOffsetSet || oracle.excuses.size > 0;
   const outcome = await replayAll(world, 'none');
@@ -91,7 +92,7 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     'the table does not make up for expired events',
     isRebuild ? outcome : await replayAll(world, 'fromTable'),
     () =>
-      exempt('unreplayableRange', deleted.length > 0 || wasTruncated) ||
+      exempt('unreplayableRange', deleted().length > 0 || wasTruncated) ||
       exempt('unacceptedReformat', world.wereTextsRestored || world.wereTakenForNew) ||
       exempt('expiredLoss', hasExpiredLoss) ||
       exempt('undeletedRow', mayBeForgotten),

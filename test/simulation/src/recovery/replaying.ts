@@ -106,8 +106,9 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     world.mayHaveExpired(row) || (readsTable && mayHaveGap(world) && !world.isInTable(row));
   // The history has a repair's rows at the place of the repair, so a range after it must say that it may lack them.
   const reportsRepair = JSON.stringify(outcome.value).includes('lies just before the range');
+  const reportsChange = !isComplete && JSON.stringify(outcome.value).includes('differ from the events');
   const mayLack = (row: Row): boolean =>
-    isOutdated(world.discarded.has(row)) ||
+    isOutdated(world.discarded.has(row) || (reportsChange && !world.isInTable(row))) ||
     exempt('deletedWithoutTrace', traceless.has(row)) ||
     exempt('expiredEvents', !isWhole && isExpired(row)) ||
     (reportsRepair && !isWhole && after !== undefined && world.database.omitted.has(row));

@@ -163,7 +163,12 @@ export class World implements Facts {
       if (
         !this.faults.needsOperator &&
         !exempt('unacceptedReformat', asks) &&
-        !exempt('undeletedRow', isUndeleted)
+        !exempt('undeletedRow', isUndeleted) &&
+        // The table was truncated during the check. The reuse would have stopped the pipeline anyway.
+        !exempt(
+          'outdatedAnswer',
+          this.rows.some((row) => row.id === omitted && this.hasOldId(row)),
+        )
       )
         this.oracle.broken('the pipeline stops needlessly', error.message);
       this.hasUnaccepted &&= this.reformattedBelow > 0;

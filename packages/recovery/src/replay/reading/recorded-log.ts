@@ -4,6 +4,7 @@ import type {
   LogReaderRequest,
   LogStart,
   LogState,
+  OutboxEvent,
   Position,
 } from '@strandline/core';
 import {
@@ -17,6 +18,8 @@ import {
 } from '@strandline/delivery';
 import { requireEnd } from '../../history/open-log.js';
 import { Pin } from '../../history/pin.js';
+import { listsOf } from '../../history/notes.js';
+import { replacedAmong } from '../../reuse/earlier-inserts.js';
 import { Restorer } from '../../history/restore.js';
 import { hasFinished } from '../../history/spans.js';
 import { entriesOf, type Stretch } from '../../history/stretches.js';
@@ -196,7 +199,13 @@ async function openRange(
           acceptOrder: range.acceptOrder,
         })
       : { ...NOTHING_OLDER, position: first.position, rows: group.rows };
-  const recordedBy = { store: history.store, pipeline: name };
+  const lists = listsOf(timeline.request);
+  const recordedBy = {
+    store: history.store,
+    pipeline: name,
+    replacedAmong:
+      lists && ((events: readonly OutboxEvent[]) => replacedAmong({ lists, pipeline: name }, events)),
+  };
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
   const rangeLog = new RangeLog((position) => timeline.openLog(position, until));
   const close = (): Promise<unknown> => Promise.all([restorer.close(), start.close?.(), rangeLog.close()]);

@@ -24,6 +24,7 @@ import {
   succeededIn,
   type AnyHandler,
 } from '@strandline/delivery';
+import type { LogDoubts } from '../../coverage/log-doubts.js';
 import { replayCheck } from '../../reuse/in-replay.js';
 import type { HandledKeys } from './handled-keys.js';
 import { HandlerWarnings } from './handler-warnings.js';
@@ -43,6 +44,7 @@ import type { Tally } from '../report/tally.js';
 interface HandlerWorkOptions extends OpenReplayRequest {
   readonly stream: ReplayStream;
   readonly tally: Tally;
+  readonly doubts?: LogDoubts;
   readonly handover: Handover | null;
   readonly handledKeys?: HandledKeys | null;
   readonly witnesses?: {

@@ -639,4 +639,8 @@ export const repairs: readonly Found[] = [
     name: 'a new log had the insert of a planned row that was corrected meanwhile',
     scenario: recoveryScenarioOf(915005999),
   },
+  {
+    name: 'a failover lost the note of a repair, and the next repair left its gap open',
+    scenario: recoveryScenarioOf(919012307),
+  },
 ];

@@ -243,4 +243,16 @@ export const reusedIds: readonly Found[] = [
     name: 'only a span of the former server covered a forgotten event',
     scenario: recoveryScenarioOf(917009954),
   },
+  {
+    name: 'after a failover, a replay took an event from before the history for a forgotten one',
+    scenario: recoveryScenarioOf(918001050),
+  },
+  {
+    name: 'a replay took a later row for the correction of an undeliverable event',
+    scenario: recoveryScenarioOf(918003099),
+  },
+  {
+    name: 'the table was truncated while a replay read its older rows',
+    scenario: recoveryScenarioOf(918007984),
+  },
 ];
