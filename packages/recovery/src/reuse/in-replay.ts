@@ -68,7 +68,7 @@ export async function replayCheck(
       if (id !== null && !isPassed(event)) seen.add(event.table, id);
     }
   const hasRunHere =
-    ofThisLog.at(-1) === spans.at(-1) &&
+    ofThisLog.some((span) => span === spans.at(-1)) &&
     saved !== null &&
     decodeProgress(saved).isCommitted &&
     isLogPosition(saved.watermark);

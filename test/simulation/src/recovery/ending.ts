@@ -25,8 +25,10 @@ export async function finish(world: World): Promise<void> {
     !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
   const first = await verdict(world);
   const mayBeForgotten = world.rows.some((row) => world.mayBeForgotten(row));
-  if (wasIntact && first !== 'complete' && !exempt('undeletedRow', mayBeForgotten))
-    oracle.broken('verify raises a false alarm', first);
+  const isExcused = (): boolean =>
+    exempt('undeletedRow', mayBeForgotten) ||
+    exempt('unacceptedReformat', first === 'unknown' && world.wereTextsRestored);
+  if (wasIntact && first !== 'complete' && !isExcused()) oracle.broken('verify raises a false alarm', first);
   // Only a repair tells a replay that the part of the log behind a moved offset had no events.
   if (first === 'missing' || faults.wasOffsetSet) {
     operator.run({ kind: 'repair', killAfter: null });

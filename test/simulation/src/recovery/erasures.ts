@@ -137,13 +137,16 @@ export class Erasures {
     const known = rows.length;
     let listed: readonly Row[] = [];
     const plan = { isConfirmed: false };
-    const review = ({ ids }: EraseReport): void => {
+    const review = ({ ids, prunedKeys }: EraseReport): void => {
       plan.isConfirmed = true;
       // A row that was deleted while the list was made need not be on it.
       before = before.filter((row) => world.isInTable(row));
       listed = rows.filter((row) => row.key === key && ids.includes(row.id));
       for (const row of listed) this.#givenUp.add(row);
       oracle.givenUp(listed);
+      // The plan names the key for its handled events of which nothing is left.
+      const handled = prunedKeys.includes(key) ? oracle.effectsOf(key).map(({ row }) => row) : [];
+      oracle.givenUp(handled.filter((row) => !world.isInTable(row) && !world.isRecorded(row)));
       this.#wasAllErased ||= !world.store.history.all(PIPELINE).some((entry) => !this.mayHaveMarked(entry));
     };
     // Replays wait for its deletion as for one of pruning.

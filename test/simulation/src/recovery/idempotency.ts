@@ -51,7 +51,16 @@ export class IdempotencyKeys {
 
   /** @param session null for one that may know nothing of the present history */
   given(row: Row, event: OutboxEvent, { idempotencyKey: key }: HandlerContext, session: string | null): void {
-    const { oracle, rows } = this.#world;
+    const { oracle, rows, faults } = this.#world;
+    // A row of a gap has no record, and so passes for the correction of an undeliverable one with its id and type.
+    const isMistaken = rows.some(
+      (other) =>
+        other !== row &&
+        other.id === row.id &&
+        isDamaged(other) &&
+        other.transaction === event.transaction.id,
+    );
+    if (exempt('unrecordedInsert', isMistaken && (faults.hasLostLog || faults.wasOffsetSet))) return;
     if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
       // The answer that the ids have started over also covers those without a record.
       if (!this.#mayLookNew(row) && !exempt('unrecordedId', this.#hasStopped && this.#mayLackRecords))
@@ -65,7 +74,8 @@ export class IdempotencyKeys {
         const isUnseen = oracle.excuses.has(row) && !this.#knowsOfReuse && this.#isForgotten(other.row);
         const isStored = (!isUnseen && this.#isRecorded(other)) || this.#world.letterOf(other.row) !== null;
         // A process of 0.7.0 gives the plain key even to an id that was accepted as reused, so the changelog forbids it then.
-        const isByOldProcess = !other.isChecked && this.#hasStopped && this.#world.wasHistoryOff;
+        const isByOldProcess =
+          !other.isChecked && (this.#hasStopped || other.row.n > row.n) && this.#world.wasHistoryOff;
         const isKnown = session !== null && !isByOldProcess && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
@@ -111,6 +121,8 @@ export class IdempotencyKeys {
         world.wereTakenForNew || row.n < world.reformattedBelow || world.wasRecordedReformatted(row),
       ) ||
       exempt('undeletedRow', world.mayBeForgotten(row)) ||
+      // An expiry that a restore overtakes lists ids of which the history then has no record.
+      exempt('unnoticedRestore', world.scenario.setup.expires && world.storeRestores > 0) ||
       exempt('vagueRecord', this.#hasVagueRecord(row))
     );
   }
@@ -118,7 +130,7 @@ export class IdempotencyKeys {
   /** Ids have come again, or seemed to, and the row was recorded without its key, or has been forgotten. */
   #hasVagueRecord(row: Row): boolean {
     const world = this.#world;
-    const isExpired = world.scenario.setup.expires && !world.isRecorded(row);
+    const isExpired = world.scenario.setup.expires && (!world.isRecorded(row) || world.faults.wasOffsetSet);
     const isVague = row.wasReadKeyless === true || (isExpired && (isDamaged(row) || !world.isInTable(row)));
     return isVague && (world.wasWarnedOfReuse || world.rows.some((one) => world.hasOldId(one)));
   }

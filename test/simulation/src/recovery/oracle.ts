@@ -63,6 +63,7 @@ export interface Facts {
   /** It has the id of a row whose content is not recorded. A repair then leaves it out, and must not claim success. */
   isDisguised(row: Row): boolean;
   readonly hasNeighbour: boolean;
+  readonly wasWarnedOfReuse: boolean;
 }
 
 /**
@@ -144,6 +145,8 @@ export class Oracle {
     for (const earlier of this.#unsettled().filter((one) => one.key === row.key && one.n < row.n)) {
       const isWaiting = this.#facts.letterOf(earlier) === 'waiting';
       if (!isWaiting && this.excuses.has(earlier)) continue;
+      // Without a history, nothing refuses a move back to before a repair.
+      if (exempt('beforeHistory', this.excuses.has(earlier) && row.n < this.unrecordedBelow)) continue;
       if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;
@@ -237,7 +240,9 @@ export class Oracle {
     const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);
     const isAwaited =
       this.#facts.hasNeighbour && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row);
-    if (isAwaited) this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
+    // A pruner without a history does not know the servers on which the other pipeline has run before a move.
+    if (isAwaited && !exempt('beforeHistory', row.n < this.unrecordedBelow && row.system > 1))
+      this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
     if (hasRead(PIPELINE) || this.#facts.letterOf(row) !== null || !this.#isJudged(row, exempt)) return;
     // A pruner without a history knows nothing of a loss that was reported before.
     if (exempt('beforeHistory', this.excuses.get(row) === 'declared' && row.n < this.unrecordedBelow)) return;
@@ -256,7 +261,9 @@ export class Oracle {
         continue;
       if (exempt('overlapWithFormerOwner', last.isLate)) continue;
 
-      if (!exempt('confirmedRepair', last.isReviewed))
+      // A retry can bring a row that the repair has left out, as its review said, because it fits the dead letter.
+      const wasLeftOut = this.#facts.wasWarnedOfReuse && this.#facts.isDisguised(last.row);
+      if (!exempt('confirmedRepair', last.isReviewed || wasLeftOut))
         this.broken('a key ends on an old event', `${nameOf(last.row)} is handled after ${nameOf(newest)}`);
     }
   }

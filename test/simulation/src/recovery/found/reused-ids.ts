@@ -255,4 +255,8 @@ export const reusedIds: readonly Found[] = [
     name: 'the table was truncated while a replay read its older rows',
     scenario: recoveryScenarioOf(918007984),
   },
+  {
+    name: 'a replay gave a row the key of a dead letter before the history had a span',
+    scenario: recoveryScenarioOf(920046620),
+  },
 ];
