@@ -202,10 +202,17 @@ export class Releaser {
    */
   async #moveInto<T>(key: string, store: (position: Position | null) => Promise<T>): Promise<T | null> {
     const { keys, catchUp, committer, released } = this.#parts;
-    const { strands } = this.#context.executor;
+    const [{ strands, parked }, { stream }] = [this.#context.executor, this.#context];
     const isLive = (): boolean => keys.get(key) === undefined;
     // The rows that a repair has yet to read can be older events of the key.
     if (!(await this.#until(() => repairOf(catchUp.position) === null))) return null;
+    // So can those that wait in the window to be stored behind its dead letters.
+    const read = catchUp.position;
+    const areStored = (): boolean => {
+      const oldest = parked.get(key)?.oldest?.position;
+      return oldest === undefined || stream.compare(oldest, read) > 0;
+    };
+    if (!(await this.#until(areStored))) return null;
     // An event at that very position would be diverted after a crash, so it must not be one that can come again.
     while (isLive() && catchUp.endsWith(key) && (strands.has(key) || committer.unsaved > 0)) {
       if (this.#isStopping()) return null;

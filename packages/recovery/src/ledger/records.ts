@@ -26,7 +26,7 @@ const oneOf = <Name extends string>(): z.ZodType<Name> =>
 export const ORIGIN = kind('origin', { note: TEXT });
 /** When the pipeline was first seen to have read another generation of the log. The owner, 0.3.0. */
 export const MOVED = kind('moved', { note: TEXT });
-/** When the row of an expired entry was first found deleted. No trace of such an event is left. Expiry, 0.3.0. */
+/** When the row of an expired entry was first found deleted, so that no trace of its event is left, or a row replaced. The owner, 0.3.0. */
 export const DELETED = kind('deleted', { note: TEXT });
 /** Entries from before this time have the keys of another mapping. The owner, 0.3.0. */
 export const KEYS_CHANGED = kind('keys changed', { note: TIME });

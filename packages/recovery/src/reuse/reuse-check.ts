@@ -162,7 +162,11 @@ export class ReuseCheck implements IdCheck {
       else if (!isFromTable(event)) continue;
       if (insert.reuse === undefined && insert.isMoved !== true) continue;
       changed.set(nameOf(event), [...inserts]);
-      if (isChecked === undefined) await this.#raiseBound(event.table, suspect);
+      if (isChecked !== undefined) continue;
+      await this.#raiseBound(event.table, suspect);
+      // The earlier row was deleted. Expiry may not notice that, since the id still has a row.
+      const hasReplaced = insert.by !== undefined && !isFromTable(event) && inserts.at(-2)?.isGone !== true;
+      if (hasReplaced) await notes.setDeletedRows();
     }
     if (isChecked === undefined) await this.#store([...changed]);
     return verdicts;

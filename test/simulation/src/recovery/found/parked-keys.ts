@@ -746,4 +746,8 @@ export const parkedKeys: readonly Found[] = [
     name: 'the first dead letters had no entries, and a skipped row lay before later ones',
     scenario: recoveryScenarioOf(917004302),
   },
+  {
+    name: 'a corrected row moved to its key ahead of an older event that waited to be stored',
+    scenario: recoveryScenarioOf(921024331),
+  },
 ];

@@ -259,4 +259,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a replay gave a row the key of a dead letter before the history had a span',
     scenario: recoveryScenarioOf(920046620),
   },
+  {
+    name: 'a row without a key hid that it had replaced an expired event',
+    scenario: recoveryScenarioOf(920051495),
+  },
 ];
