@@ -64,6 +64,8 @@ export interface Facts {
   isDisguised(row: Row): boolean;
   readonly hasNeighbour: boolean;
   readonly wasWarnedOfReuse: boolean;
+  /** A pruner without a history knows of a move only by the offset store, which has lost something. */
+  readonly mayHaveForgottenMove: boolean;
 }
 
 /**
@@ -240,8 +242,7 @@ export class Oracle {
     const hasRead = (pipeline: string): boolean => this.#read.has(`${pipeline} ${String(row.n)}`);
     const isAwaited =
       this.#facts.hasNeighbour && !hasRead(NEIGHBOUR) && !this.#facts.isDeadLetterOfNeighbour(row);
-    // A pruner without a history does not know the servers on which the other pipeline has run before a move.
-    if (isAwaited && !exempt('beforeHistory', row.n < this.unrecordedBelow && row.system > 1))
+    if (isAwaited && !exempt('beforeHistory', this.#facts.mayHaveForgottenMove))
       this.broken('prune deletes a row that another pipeline has not read', nameOf(row));
     if (hasRead(PIPELINE) || this.#facts.letterOf(row) !== null || !this.#isJudged(row, exempt)) return;
     // A pruner without a history knows nothing of a loss that was reported before.

@@ -421,6 +421,11 @@ export class World implements Facts {
     return [...older, ...alike].some((row) => row.id === id);
   }
 
+  get mayHaveForgottenMove(): boolean {
+    const hasLostOffsets = this.scenario.faults.some(({ kind }) => kind.endsWith(' offsets'));
+    return !this.hasHistory && this.database.system > 1 && hasLostOffsets;
+  }
+
   get hasNeighbour(): boolean {
     return this.scenario.setup.neighbour;
   }
