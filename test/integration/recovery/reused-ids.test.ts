@@ -59,6 +59,17 @@ function stopsAt(pipeline: Pipeline, id: number): Promise<void> {
 }
 
 describe.each(databaseKinds)('on %s', (kind) => {
+  test('verify counts the new rows as pending before a stopped pipeline has met them', async () => {
+    await using shop = await Shop.create(kind);
+    const first = await shop.start();
+    await shop.insert(1, 2);
+    await expect.poll(() => shop.keys).toEqual(['1', '2']);
+    await first.stop();
+    await shop.stage.sql('truncate table outbox');
+    await shop.insert(1, 2, 3);
+    expect(await shop.stage.define().verify()).toMatchObject({ delivered: 0, pending: 3, missing: 0 });
+  });
+
   test('equal rows after TRUNCATE stop the pipeline, and one answer gives them new keys', async () => {
     await using shop = await Shop.create(kind);
     const { stage } = shop;

@@ -132,7 +132,7 @@ export async function earlierInserts(
         inserts[0] = { ...(first ?? insertBefore(until)), isGone: true };
     }
     const plan = planNoteOf(event, records.notes);
-    const isSuspect = plan?.suspectsReuse === true || hasReusedIds(records, event);
+    const isSuspect = plan?.suspectsReuse === true || hasNewKeys(records, event);
     if (isSuspect && isFromTable(event) && !isLogPosition(event.position) && !isUndeliverable(event))
       for (const [index, one] of inserts.entries())
         if (fitsManyRows(one)) inserts[index] = { ...one, isGone: true };
@@ -152,7 +152,7 @@ export async function earlierInserts(
  * Whether an id of the event's table has come again. A record that fits many events then lends its key to none of them, because a
  * repeat under a new key is safer than a dropped event.
  */
-function hasReusedIds({ notes }: Records, { table }: OutboxEvent): boolean {
+function hasNewKeys({ notes }: Records, { table }: OutboxEvent): boolean {
   return notes.all.get(REUSED_UP_TO)?.some(([name]) => name === table) === true;
 }
 
@@ -197,7 +197,7 @@ export function isOtherThanForgotten(records: Records, event: OutboxEvent, inser
   const hasAllSpans = spans.every(
     (span, index) => span.id === index + 1 && here.includes(span) && (isLogSpan(span) || !hasExpired(span)),
   );
-  return isOutside || hasAllSpans || hasReusedIds(records, event) || timeOf(event) > timeOf(insert);
+  return isOutside || hasAllSpans || hasNewKeys(records, event) || timeOf(event) > timeOf(insert);
 }
 
 /** A time by which the events of all expired entries had committed. */

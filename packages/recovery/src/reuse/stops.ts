@@ -5,7 +5,6 @@ import {
   resetting,
   strandline,
   type HistoryEntry,
-  type IdListStore,
   type OutboxEvent,
   type RememberedId,
   type Remedy,
@@ -64,14 +63,8 @@ export async function openReuses(config: PipelineConfig): Promise<PipelineError[
 }
 
 /** Whether the pipeline has ever stopped at an id that a new row may have. */
-export async function hasReusedIds({
-  lists,
-  pipeline,
-}: {
-  readonly lists: IdListStore;
-  readonly pipeline: string;
-}): Promise<boolean> {
-  return (await Ledger.read(lists, pipeline)).each(REUSE).some(([, { answer }]) => answer?.is !== 'moved');
+export function hasReusedIds({ all }: HistoryNotes): boolean {
+  return all.each(REUSE).some(([, { answer }]) => answer?.is !== 'moved');
 }
 
 /**

@@ -5,8 +5,6 @@ import { Spool, SpoolFile } from './spool.js';
 /** The reasons why a row is not missing. If several apply, the first in this list counts. */
 export const REASONS = ['delivered', 'deadLetters', 'pending', 'preexisting'] as const;
 export type Reason = (typeof REASONS)[number];
-/** A row that is `due` counts as pending whatever else is known of its id, because that may be of an earlier row. */
-const TAGS = ['due', ...REASONS] as const;
 
 /**
  * Sizes in 32-bit words. A partition with more known ids than `joined` is partitioned again instead of being joined in
@@ -27,17 +25,19 @@ type Partitions = readonly Spool[];
  * sort order, so it works for any id type and collation. Time is linear; memory is constant, except for one bit for
  * each row.
  *
- * Each id is stored with a tag: a row's tag is its index, and a known id's is the index of its reason in `TAGS`.
+ * Each id is stored with a tag: a row's tag is its index, and a known id's is the index of its reason in `REASONS`.
  */
 export class IdJoin {
   rows = 0;
+  /** A reason that counts before the others. It may be set until `join`. */
+  first: Reason | undefined;
   readonly #limits: typeof LIMITS;
   readonly #file = new SpoolFile();
   readonly #rows: Partitions;
   readonly #known: Partitions;
   /** The rows again, in their order. */
   readonly #list: Spool;
-  readonly #counts = TAGS.map(() => 0);
+  readonly #counts = REASONS.map(() => 0);
   #unmatched: Uint8Array | null = null;
   #knownIds = 0;
   /** The sum of the hashes of the rows' ids, less that of the known ones. */
@@ -66,8 +66,8 @@ export class IdJoin {
     return spill([this.#list, ...this.#rows]);
   }
 
-  addKnown(reason: (typeof TAGS)[number], ids: readonly string[]): Promise<void> {
-    const tag = TAGS.indexOf(reason);
+  addKnown(reason: Reason, ids: readonly string[]): Promise<void> {
+    const tag = REASONS.indexOf(reason);
     for (const id of ids)
       this.#balance = (this.#balance - distribute(recordOf(id, tag), 0, this.#known, 0)) | 0;
     this.#knownIds += ids.length;
@@ -77,8 +77,8 @@ export class IdJoin {
   /** Call it once, after all input. Resolves with the number of rows for each reason. */
   async join(signal: AbortSignal): Promise<Record<Reason, number>> {
     await this.#join(this.#rows, this.#known, 1, signal);
-    const [due = 0, delivered = 0, deadLetters = 0, pending = 0, preexisting = 0] = this.#counts;
-    return { delivered, deadLetters, pending: due + pending, preexisting };
+    const [delivered = 0, deadLetters = 0, pending = 0, preexisting = 0] = this.#counts;
+    return { delivered, deadLetters, pending, preexisting };
   }
 
   /** After `join`: the ids without a match, in the order in which they were added. */
@@ -100,14 +100,14 @@ export class IdJoin {
   }
 
   async #join(ofRows: Partitions, ofKnown: Partitions, depth: number, signal: AbortSignal): Promise<void> {
-    const reasons = new IdTable();
+    const [reasons, first] = [new IdTable(), this.first && REASONS.indexOf(this.first)];
     for (const [index, rows] of ofRows.entries()) {
       signal.throwIfAborted();
       const [known, { length }] = [ofKnown[index], this.#file];
       if (known === undefined || rows.size === 0) continue;
       if (known.size <= this.#limits.joined || depth === MAX_DEPTH) {
         reasons.clear(Math.min(known.size, this.#limits.joined));
-        for await (const words of known.read()) reasons.add(words);
+        for await (const words of known.read()) reasons.add(words, first);
         for await (const words of rows.read()) this.#match(words, reasons);
         continue;
       }

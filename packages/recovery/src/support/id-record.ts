@@ -89,10 +89,11 @@ export class IdTable extends IdRecordBuffer {
     this.#heads.fill(-1, 0, slots);
   }
 
-  add(words: Int32Array): void {
+  /** @param first a tag that counts as lower than all others */
+  add(words: Int32Array, first = -1): void {
     for (let at = 0; at < words.length; at = endOf(words, at)) {
-      const known = this.tagOf(words, at);
-      if (known >= 0 && known <= (words[at + TAG] ?? 0)) continue;
+      const [known, tag] = [this.tagOf(words, at), words[at + TAG] ?? 0];
+      if (known >= 0 && (known === first || (known <= tag && tag !== first))) continue;
       // The new record goes to the head of its slot's chain, where it hides any record of the same id with a higher
       // tag.
       const [copy, slot] = [this.push(words, at), (words[at + HASH] ?? 0) >>> this.#shift];

@@ -11,7 +11,7 @@ import {
   type OutboxEvent,
   type Position,
 } from '@strandline/core';
-import { deadLetterPages, inLog, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
+import { deadLetterPages, inLog, isLogPosition, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
 import { Erasures } from '../history/erasures.js';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
@@ -196,10 +196,7 @@ export class Comparison {
     // Fail early if there is no usable offset or baseline, to save a useless scan. Both are checked again below.
     await loadOffset(context);
     const earlier = await loadBaseline(context);
-    // An id of the unread log that is also recorded has usually just been delivered. After a reuse it may be a new row's.
-    const isReused = await hasReusedIds(context);
-    const onIds: OnIds = (ids, state) =>
-      this.#join.addKnown(isReused && state === 'pending' ? 'due' : state, ids);
+    const onIds: OnIds = (ids, state) => this.#join.addKnown(state, ids);
     const boundaries = await applyBoundaries(context.outbox, context.lists, context.pipeline);
     const { found, counts } = await searchRows(context, this.#join, {
       rows: this.#recentRows?.scan() ?? this.scan(),
@@ -241,6 +238,10 @@ export class Comparison {
       throw unavailable('outboxes has changed since it last ran', 'Start it with this config first.');
     const gaps = timeline === null ? [] : openGaps(timeline, earlier, log.offset.watermark, gap !== null);
     const hasGap = gap !== null || gaps.length > 0;
+    // An id of the unread log that is also recorded has usually just been delivered. It is a new row's if the history has
+    // nothing beyond the offset, and may be after a reuse.
+    if (timeline !== null && (endsAt(timeline, log.offset.watermark) || hasReusedIds(timeline.notes)))
+      this.#join.first = 'pending';
     const lost = gap && {
       offset: log.offset,
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
@@ -554,6 +555,11 @@ export class Comparison {
     }
     return found;
   }
+}
+
+function endsAt({ steps, compare }: Timeline, watermark: Position): boolean {
+  const last = steps.at(-1);
+  return last?.generation === 0 && isLogPosition(watermark) && compare(last.end, watermark) <= 0;
 }
 
 /** A row that the pipeline would park is missing like any other: a repair stores it as a dead letter. */
