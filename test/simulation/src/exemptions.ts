@@ -205,8 +205,7 @@ export const EXEMPTIONS = {
   },
   undeletedRow: {
     page: 'docs/guides/verify.md',
-    sentence:
-      'If the SQL store is on another server, a failover can bring back a deleted row whose event has expired from the history.',
+    sentence: 'A failover can bring back a deleted row whose event has expired from the history.',
     neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
   outdatedAnswer: {
