@@ -194,6 +194,12 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     await stage.start({ outboxes: { table: [stage.pattern, renamed], ...MAPPING } });
     await stage.untilHandled('a:1');
     expect([...new Set(stage.ids)]).toEqual(['b:1', 'b.events:2', 'a:1']);
+
+    // Row 1 has another id now, and a repair would deliver it again.
+    const command = stage.define({ outboxes: { table: [stage.pattern, renamed], ...MAPPING } });
+    expect(await command.verify()).toMatchObject({ verdict: 'unknown', missing: 0, unknown: 1 });
+    await command.verify({ accept: true });
+    expect(await command.verify()).toMatchObject({ verdict: 'complete', missing: 0, unknown: 0 });
   });
 
   test('a table that is renamed out of its pattern during a stop is a doubt, and one that is swapped is none', async () => {

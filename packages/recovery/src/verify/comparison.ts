@@ -37,6 +37,7 @@ import { LateRows } from './late-rows.js';
 import { recordOfLetter, waitingLetters } from './parked-keys.js';
 import { RecentRows, requireUnchanged } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
+import { hasRenamedRows } from './renamed-rows.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck, wholeHistory } from './row-check.js';
 import { deletedAhead, unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
@@ -85,6 +86,7 @@ interface Read extends Pick<Compared, 'log' | 'gaps'> {
   readonly baseline: readonly BaselineList[];
   readonly isBaselineUnsure: boolean;
   readonly isRetyped: boolean;
+  readonly isRenamed: boolean;
   readonly late: LateRows;
   readonly boundaries: Boundaries;
   readonly counts: Record<Reason, number>;
@@ -215,13 +217,16 @@ export class Comparison {
     // urgent comparison reports that count.
     counts.delivered += this.#recentRows?.older.rows ?? 0;
     this.#erasures = new Erasures(context.config, found.log.offset.identity);
-    return { ...found, counts, boundaries, isRetyped: rowTypes.replaces(this.#knownTypes) };
+    const formers =
+      found.log.offset.identity['outboxes'] === undefined ? [] : this.#knownTypes.tablesMissingIn(rowTypes);
+    const isRenamed = await hasRenamedRows(context, this.#join, formers);
+    return { ...found, counts, boundaries, isRenamed, isRetyped: rowTypes.replaces(this.#knownTypes) };
   }
 
   async #addStored(
     log: RemainingLog,
     earlier: readonly BaselineList[],
-  ): Promise<Omit<Read, 'counts' | 'boundaries' | 'isRetyped'>> {
+  ): Promise<Omit<Read, 'counts' | 'boundaries' | 'isRetyped' | 'isRenamed'>> {
     const context = this.#context;
     const { gap } = log;
     if (gap === null)
@@ -305,15 +310,27 @@ export class Comparison {
   }
 
   async #judge(
-    { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, isRetyped, late, boundaries, counts }: Read,
+    {
+      log,
+      gaps,
+      hasGap,
+      isStrict,
+      baseline,
+      isBaselineUnsure,
+      isRetyped,
+      isRenamed,
+      late,
+      boundaries,
+      counts,
+    }: Read,
     onMissing: VerifyOptions['onMissing'],
   ): Promise<Omit<Compared, 'orderProblem' | 'hasCheckedRows'>> {
     const context = this.#context;
     const { outbox, lists, pipeline } = context;
     const { gap } = log;
-    // After the id column has changed its type, the old rows match no record, and are reported as unknown instead of
-    // missing. With a gap they count as missing, because some of them really are.
-    const isUnknown = isRetyped && !hasGap;
+    // After the id column has changed its type or a table its name, the old rows match no record, and are reported as
+    // unknown instead of missing. With a gap they count as missing, because some of them really are.
+    const isUnknown = (isRetyped || isRenamed) && !hasGap;
     const { changed, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
@@ -339,6 +356,7 @@ export class Comparison {
       // The baseline hides nothing if the history or the log has all of its rows.
       isBaselineUnsure: isBaselineUnsure && counts.preexisting + changed > 0,
       isRetyped,
+      isRenamed,
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId()),

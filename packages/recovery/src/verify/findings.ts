@@ -27,6 +27,7 @@ export interface Findings {
    */
   readonly looksEmptied: boolean;
   readonly isRetyped: boolean;
+  readonly isRenamed: boolean;
   /** The pipeline has not finished its `startFrom` events, and a repair would replace the rest of them. */
   readonly abandonsStart: boolean;
   /** There is a gap, and the table has rows that no repair can find. */
@@ -50,7 +51,7 @@ export interface Findings {
 export const CHANGED_IDS: Doubt = {
   code: 'changed-ids',
   problem:
-    'The type of the id column has changed, so the rows that existed then cannot be matched with the history.',
+    'The type of the id column or the name of a table has changed, so the rows that existed then cannot be matched with the history.',
 };
 
 const RENUMBER = advise`If some are still unhandled, give them and all later unhandled rows new ids in the same order, and run ${strandline('verify', '--repair', '--accept')}.`;
@@ -137,6 +138,7 @@ export function risksOf(
     early,
     changed,
     isRetyped,
+    isRenamed,
     hidden,
     abandonsStart,
     check,
@@ -165,9 +167,9 @@ export function risksOf(
       `It may deliver rows before earlier ones of their keys, which it leaves out. ${unsureRows(check.unsure).problem}`,
     changed > 0 &&
       `It delivers the rows that differ from their records (${String(changed)}) as new events, with new idempotency keys. That is right if their ids were reused. If they are the recorded events, and were only updated or reformatted, ${acceptingChanged(changed).remedy}`,
-    isRetyped &&
+    (isRetyped || isRenamed) &&
       missing > 0 &&
-      'The type of the id column has changed, so it delivers earlier rows again under new idempotency keys.',
+      'The type of the id column or the name of a table has changed, so it delivers earlier rows again under new idempotency keys.',
   ];
   return risks.filter((risk) => risk !== false);
 }

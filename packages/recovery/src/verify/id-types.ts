@@ -18,7 +18,7 @@ export class IdTypes {
     let [table, form] = ['', 0];
     for (const id of ids) {
       const whole = formOf(id);
-      const prefix = whole !== INTEGER && id.includes(':') ? id.slice(0, id.lastIndexOf(':') + 1) : '';
+      const prefix = whole === INTEGER ? '' : prefixOf(id);
       const own = prefix === '' ? whole : formOf(id.slice(prefix.length));
       if (own === form && prefix === table) continue;
       [table, form] = [prefix, own];
@@ -32,6 +32,16 @@ export class IdTypes {
   replaces(earlier: IdTypes): boolean {
     return [...this.#byTable].some(([table, forms]) => ((earlier.#byTable.get(table) ?? 0) & ~forms) !== 0);
   }
+
+  /** The prefixes of the tables that have ids here, and none in `later`. */
+  tablesMissingIn(later: IdTypes): string[] {
+    return [...this.#byTable.keys()].filter((table) => !later.#byTable.has(table));
+  }
+}
+
+/** The table of an id with its colon, or nothing. */
+export function prefixOf(id: string): string {
+  return id.slice(0, id.lastIndexOf(':') + 1);
 }
 
 /** A UUID is recognized by its hyphens, because testing its digits would take as long as joining it. */

@@ -41,7 +41,7 @@ export interface VerifyReport {
   readonly preexisting: number;
   /** When those rows were recorded, ISO 8601. */
   readonly preexistingAt: string;
-  /** Not judged: the history has other ids, because the type of the id column has changed. */
+  /** Not judged: the history has other ids, because the type of the id column or the name of a table has changed. */
   readonly unknown: number;
   readonly missing: number;
   /** How many of the missing rows a repair leaves out. */

@@ -22,6 +22,7 @@ const NOTHING: Findings = {
   check: check({}),
   looksEmptied: false,
   isRetyped: false,
+  isRenamed: false,
   abandonsStart: false,
   hasRowsWithoutId: false,
   hasMessages: false,
@@ -55,6 +56,7 @@ test.each<[risk: string, needsMissingRows: boolean, Partial<Findings>]>([
   ['may leave out whole tables', true, { hidden: 'A grant is missing.' }],
   ['may deliver rows before earlier ones', true, { check: check({}, { unsure: '1' }) }],
   ['delivers earlier rows again', true, { isRetyped: true }],
+  ['the name of a table has changed', true, { isRenamed: true }],
 ])('a repair warns that it %s', (risk, needsMissingRows, findings) => {
   expect(risksOf({ ...NOTHING, ...findings }, 1)).toEqual([expect.stringContaining(risk)]);
   expect(risksOf({ ...NOTHING, ...findings }, 0)).toHaveLength(needsMissingRows ? 0 : 1);
