@@ -352,6 +352,6 @@ function running(name: string, how: string): Error {
   return new PipelineError(
     'PIPELINE_RUNNING',
     `The pipeline ${name} ${how}, so its offset cannot be changed or removed.`,
-    'Stop all of its processes first. After a crash, wait a few seconds for the status report to expire.',
+    'Stop all of its processes first. After a crash, or in a copy of the database that was made just now, wait a few seconds for the status report to expire.',
   );
 }

@@ -76,7 +76,8 @@ const OLDER_EVENTS = {
     "Some events are taken from a part of the log that was delivered from a former server. The present server's log may omit others, or a repair may supply them after newer events of their keys.",
   'left out': 'Events from before the history are left out: they have expired, or it was turned on later.',
   'rows left out': 'The key has events that are older than the history.',
-  'rows deleted': 'Outbox rows that are older than the history have been deleted.',
+  'rows deleted':
+    'Outbox rows that are older than the history have been deleted, or may have been during a gap.',
   'rows unknown': `Outbox rows may have been deleted before the history was turned on, or have changed, or were replaced by others with their ids. ${REFORMATTED.remedy}`,
   'rows untracked':
     'Outbox rows may have been deleted: version 0.2.0 has expired their events, and kept no record of deletions.',
