@@ -55,8 +55,11 @@ async function assertIds({ store, pipeline, log }: Owner, ids: ReadonlySet<strin
       const own = wanted.get(id) ?? [];
       assert.deepEqual([pending, needsRow], [false, own.some(({ entry }) => entry.content === null)]);
       assert.deepEqual(new Set(spans), new Set(own.map(({ span }) => span)));
-      const recorded = own.map(({ span, entry: { id: _id, table: _table, content: _content, ...rest } }) => ({
+      // A store may leave out the table.
+      const hasTable = entries?.some(({ table }) => table !== undefined) === true;
+      const recorded = own.map(({ span, entry: { id: _id, table, content: _content, ...rest } }) => ({
         span,
+        ...(hasTable && { table }),
         ...rest,
       }));
       assert.deepEqual(entries && new Set(entries), options && new Set(recorded));
