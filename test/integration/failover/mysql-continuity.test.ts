@@ -338,6 +338,8 @@ describe.each(['mysql', 'mariadb'] as const)('a stock %s, set up by init', (kind
 
   test('a start at the oldest binlog stops at a dropped outbox until that is accepted', async () => {
     await using app = await InitProject.create(await stock(kind), undefined, '--start', 'earliest');
+    // The other tests have left statements in this server's log.
+    await purge(app);
     await app.deliver(1);
     await app.sql(row(2), 'drop table outbox');
     await app.sql(

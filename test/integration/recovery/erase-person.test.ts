@@ -79,8 +79,8 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
       await order(shop, 4, ANN);
       await Promise.all([untilParked(first, 1), other.untilHandled(4)]);
       await first.bookmark('deploy');
-      await waitUntil('the report has the key', async () =>
-        (await placesOf(shop, ANN)).includes('instances'),
+      await waitUntil('the report and the history have the key', async () =>
+        new Set(await placesOf(shop, ANN)).isSupersetOf(new Set(['instances', 'history'])),
       );
       expect(await placesOf(shop, ANN)).toEqual([
         'dead_letters',

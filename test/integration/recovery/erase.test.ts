@@ -345,6 +345,8 @@ describe.each(sourceKinds)('on %s, erased events that the log still has', { time
       await reader.untilHandled(4);
       expect(reader.live.toSorted()).toEqual(['3', '4']);
       expect(await pipeline.verify()).toMatchObject({ verdict: 'complete' });
+      // The history is written with the next commit.
+      await pipeline.stop();
       const stored = await shop.withStore(async (store) => {
         const found: unknown[] = [];
         for await (const page of store.history?.('required').read(name, { span: 1, content: true }) ?? [])

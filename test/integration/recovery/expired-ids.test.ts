@@ -118,6 +118,6 @@ test('a row with an expired id that a new server omits stops the start', async (
     await shop.db.run(`set statement sql_log_bin = 0 for ${statement}`);
   await shop.db.run('set global server_id = 4242');
   await using pipeline = shop.define();
-  await expect(pipeline.start()).rejects.toThrow('omits row 3');
+  await expect(pipeline.start()).rejects.toThrow('row 3 differs from its record');
   expect(await missingIds(shop)).toEqual(['3']);
 });
