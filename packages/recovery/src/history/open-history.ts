@@ -144,7 +144,7 @@ export async function openHistory(
   if (isCommitted && !continues) owned.ids.noteUnrecorded();
   if (!isUnbroken || !hasCheckedLetters(found)) await atBreak?.(owned, notes);
   owned.ids.noteChecked();
-  await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream);
+  await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream, wasRecorded);
   if (found === undefined) await owned.save([span]);
   const writer =
     at.kind === 'log'
@@ -161,6 +161,7 @@ async function keepNotes(
   spans: readonly HistorySpan[],
   begun: HistorySpan | null,
   stream: SourceStream,
+  wasRecorded: boolean,
 ): Promise<void> {
   await notes.setContents(config.source.keyMapping);
   const all = begun === null ? spans : [...spans, begun];
@@ -182,10 +183,9 @@ async function keepNotes(
   );
   const known = follower && notes.gaps.get(gapName(follower.span));
   // If an owner has committed this offset beyond the history, that owner ran without a history, and has delivered the
-  // gap's events.
-  const isUnrecorded = decodeProgress(stream.offset).isCommitted;
-  const note: Partial<GapNote> = isUnrecorded
-    ? { state: 'unrecorded' }
+  // gap's events. If their entries have only expired, no row is missing either.
+  const note: Partial<GapNote> = decodeProgress(stream.offset).isCommitted
+    ? { state: wasRecorded ? 'compared' : 'unrecorded' }
     : known?.state === 'open'
       ? {}
       : { ...known };

@@ -643,4 +643,8 @@ export const repairs: readonly Found[] = [
     name: 'a failover lost the note of a repair, and the next repair left its gap open',
     scenario: recoveryScenarioOf(919012307),
   },
+  {
+    name: 'a start in an expired stretch after a repair took it for a time without a history',
+    scenario: recoveryScenarioOf(930006191),
+  },
 ];
