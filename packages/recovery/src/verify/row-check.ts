@@ -347,9 +347,9 @@ export class RowCheck {
       (entry) => owed.has(entry) || Date.parse(recordedTimeOf(entry.transaction)) > prunedBefore,
     ).length;
     const found = await this.#fitting(entries, rows);
-    // The row of an unsettled event is gone too if a later event has taken its id.
+    // The row of an unsettled event is gone too if another row has taken its id.
     for (const entry of owed.size === 0 ? [] : owed.difference(new Set([...found, ...gone])))
-      if (this.isReplaced(entry.id)) this.counts.deleted += 1;
+      if (this.reused.has(entry.id)) this.counts.deleted += 1;
     return found;
   }
 

@@ -96,7 +96,8 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
     () =>
       exempt('unreplayableRange', deleted().length > 0 || wasTruncated) ||
       exempt('unacceptedReformat', world.wereTextsRestored || world.wereTakenForNew) ||
-      exempt('expiredLoss', hasExpiredLoss) ||
+      // An expired record does not show that its commit was lost, so a row that takes its id seems to have replaced it.
+      exempt('expiredLoss', hasExpiredLoss || world.rows.some((row) => world.hasOldId(row))) ||
       exempt('undeletedRow', mayBeForgotten),
   );
 }

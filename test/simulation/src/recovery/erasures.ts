@@ -208,7 +208,10 @@ export class Erasures {
 
   #isExcused(row: Row): boolean {
     const world = this.#world;
-    const isChanged = row.n < world.reformattedBelow || (isDamaged(row) && row.n < world.healedBelow);
+    const isChanged =
+      row.n < world.reformattedBelow ||
+      world.wereTextsRestored ||
+      (isDamaged(row) && row.n < world.healedBelow);
     return (
       exempt('undoneErasure', this.#undone.has(row) || world.faults.undeleted.has(row)) ||
       exempt('changedErasedRow', isChanged && this.#leftInTable.has(row))

@@ -263,4 +263,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a row without a key hid that it had replaced an expired event',
     scenario: recoveryScenarioOf(920051495),
   },
+  {
+    name: 'a new row had the id of a held event, and the repair reported no loss',
+    scenario: recoveryScenarioOf(930001915),
+  },
 ];
