@@ -4,6 +4,7 @@ import {
   compareIdentities,
   isReusableId,
   isUndeliverable,
+  parseIdentity,
   strandline,
   type Boundaries,
   type HistoryEntry,
@@ -218,7 +219,9 @@ export class Comparison {
     counts.delivered += this.#recentRows?.older.rows ?? 0;
     this.#erasures = new Erasures(context.config, found.log.offset.identity);
     const formers =
-      found.log.offset.identity['outboxes'] === undefined ? [] : this.#knownTypes.tablesMissingIn(rowTypes);
+      parseIdentity(found.log.offset.identity).outboxes === undefined
+        ? []
+        : this.#knownTypes.tablesMissingIn(rowTypes);
     const isRenamed = await hasRenamedRows(context, this.#join, formers);
     return { ...found, counts, boundaries, isRenamed, isRetyped: rowTypes.replaces(this.#knownTypes) };
   }
