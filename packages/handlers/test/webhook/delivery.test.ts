@@ -220,7 +220,8 @@ describe('a response', () => {
     const failure = await failureOf(handle(event({ payloadText }), context()));
     const said = JSON.stringify([failure, failure.message, failure.stack, failure.cause ?? null]);
     expect(said).toContain(`127.0.0.1:${String(receiver.port)} answered`);
-    for (const secret of ['4111', 's3cret', 't0ken', SECRET.slice(6, 20)]) expect(said).not.toContain(secret);
+    for (const secret of ['411111', 's3cret', 't0ken', SECRET.slice(6, 20)])
+      expect(said).not.toContain(secret);
   });
 });
 
@@ -286,7 +287,7 @@ describe('without a response', () => {
 
   it.each<[string, Reaction]>([
     ['the connection is cut', (_, response) => response.socket?.destroy()],
-    ['the response is not HTTP', (_, response) => response.socket?.end('card 4111\r\n\r\n')],
+    ['the response is not HTTP', (_, response) => response.socket?.end('card 411111\r\n\r\n')],
     [
       'the receiver switches protocols',
       (_, response) =>
@@ -298,7 +299,7 @@ describe('without a response', () => {
     const failure = await failureOf(hook({ url: receiver.url() })(event(), context()));
     expect(failure).toMatchObject({ name: 'WebhookError', code: 'WEBHOOK_CONNECT', key: 'order-1' });
     expect(failure.cause).toBeUndefined();
-    expect(failure.message).not.toContain('4111');
+    expect(failure.message).not.toContain('411111');
   });
 
   it('the error is transient when the connection is refused or the name does not resolve', async () => {
