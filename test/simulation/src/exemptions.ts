@@ -34,7 +34,7 @@ export const EXEMPTIONS = {
     page: 'docs/guides/verify.md',
     sentence:
       'Where ids have come again, or a repair suspects that, an event whose record has lost its key, or never had one, can be repeated under a new idempotency key.',
-    neededBy: ['recovery', 'a repair repeats a corrected row whose dead letter has a reused id and no key'],
+    neededBy: ['recovery', 'a replay repeats a forgotten event of a table whose ids have come again'],
   },
   undoneErasure: {
     page: 'docs/guides/changing-events.md',
@@ -310,7 +310,7 @@ export const EXEMPTIONS = {
     page: 'docs/guides/cleaning-up.md',
     sentence:
       'If rows were deleted before a replay began, or the table has no rows left, a lost log can keep the replay from finishing.',
-    neededBy: ['projections', 'a deletion was under way when a rebuild began, and the log was lost'],
+    neededBy: ['projections', 'a range that began and ended at a repair lacked its rows'],
   },
   ranMeanwhile: {
     page: 'docs/reference/failure-handling.md',

@@ -267,4 +267,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a new row had the id of a held event, and the repair reported no loss',
     scenario: recoveryScenarioOf(930001915),
   },
+  {
+    name: 'a replay repeats a forgotten event of a table whose ids have come again',
+    scenario: recoveryScenarioOf(911013929),
+  },
 ];
