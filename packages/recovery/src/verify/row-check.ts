@@ -119,15 +119,12 @@ export class RowCheck {
 
   /**
    * Whether the log was lost while it repeated events whose entries had expired, so that nothing lists those that had yet to come.
-   * After such a move back, a newer span approaches the expired one, and has not reached it.
+   * After such a move back, a newer span approaches the expired one, and has not reached it. The settled ranges show nothing, because
+   * they also cover positions without events beyond unsettled ones that have no entry yet.
    */
   get lacksRepeats(): boolean {
     if (this.#lost === null) return false;
-    const [{ steps, compare }, { watermark, completed, identity }] = [
-      this.#timeline,
-      inLog(this.#lost.offset),
-    ];
-    const reached = completed.at(-1)?.last ?? watermark;
+    const [{ steps, compare }, { watermark, identity }] = [this.#timeline, inLog(this.#lost.offset)];
     return steps.some(
       ({ span, generation, followsGap, start }, index) =>
         generation === 0 &&
@@ -135,7 +132,7 @@ export class RowCheck {
         hasExpired(span) &&
         span.id < (steps[index - 1]?.span.id ?? 0) &&
         isSameLog(span.identity, identity, 'any') &&
-        compare(reached, start) < 0,
+        compare(watermark, start) < 0,
     );
   }
 

@@ -68,4 +68,16 @@ export const moves: readonly Found[] = [
     name: 'entries expired while their events were repeated, and the log was lost',
     scenario: recoveryScenarioOf(910005942),
   },
+  {
+    name: 'the offset goes back to expired events, and the log is lost after the first repeat',
+    scenario: scenario(
+      1,
+      { log: 'binlog', expires: true, onGap: 'repair', slowest: 400 },
+      {
+        commits: [commit(100, 'aaaaaaaaa')],
+        commands: [{ at: 6_000, kind: 'offset back' }],
+        faults: [{ at: 6_320, kind: 'lose log', down: 50 }],
+      },
+    ),
+  },
 ];
