@@ -198,6 +198,12 @@ describe.each(databaseKinds)('several tables on %s', (kind) => {
     // Row 1 has another id now, and a repair would deliver it again.
     const command = stage.define({ outboxes: { table: [stage.pattern, renamed], ...MAPPING } });
     expect(await command.verify()).toMatchObject({ verdict: 'unknown', missing: 0, unknown: 1 });
+    if (kind !== 'postgres') {
+      // An acceptance must not give up another table's missing row.
+      await stage.sql('set sql_log_bin = 0', `insert into ${stage.table('a')} values (9, 'key', null)`);
+      expect(await command.verify()).toMatchObject({ verdict: 'missing', missing: 2, unknown: 0 });
+      await stage.sql(`delete from ${stage.table('a')} where id = 9`);
+    }
     await command.verify({ accept: true });
     expect(await command.verify()).toMatchObject({ verdict: 'complete', missing: 0, unknown: 0 });
   });

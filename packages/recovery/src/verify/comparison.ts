@@ -38,7 +38,7 @@ import { LateRows } from './late-rows.js';
 import { recordOfLetter, waitingLetters } from './parked-keys.js';
 import { RecentRows, requireUnchanged } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
-import { hasRenamedRows } from './renamed-rows.js';
+import { renamedTables, type Renamed } from './renamed-rows.js';
 import type { MissingRow, VerifyOptions, VerifyReport } from './report.js';
 import { RowCheck, wholeHistory } from './row-check.js';
 import { deletedAhead, unfinishedRepair, unrepeatedIds } from './unfinished-repair.js';
@@ -87,7 +87,7 @@ interface Read extends Pick<Compared, 'log' | 'gaps'> {
   readonly baseline: readonly BaselineList[];
   readonly isBaselineUnsure: boolean;
   readonly isRetyped: boolean;
-  readonly isRenamed: boolean;
+  readonly renamed: Renamed;
   readonly late: LateRows;
   readonly boundaries: Boundaries;
   readonly counts: Record<Reason, number>;
@@ -222,14 +222,14 @@ export class Comparison {
       parseIdentity(found.log.offset.identity).outboxes === undefined
         ? []
         : this.#knownTypes.tablesMissingIn(rowTypes);
-    const isRenamed = await hasRenamedRows(context, this.#join, formers);
-    return { ...found, counts, boundaries, isRenamed, isRetyped: rowTypes.replaces(this.#knownTypes) };
+    const renamed = await renamedTables(context, this.#join, formers);
+    return { ...found, counts, boundaries, renamed, isRetyped: rowTypes.replaces(this.#knownTypes) };
   }
 
   async #addStored(
     log: RemainingLog,
     earlier: readonly BaselineList[],
-  ): Promise<Omit<Read, 'counts' | 'boundaries' | 'isRetyped' | 'isRenamed'>> {
+  ): Promise<Omit<Read, 'counts' | 'boundaries' | 'isRetyped' | 'renamed'>> {
     const context = this.#context;
     const { gap } = log;
     if (gap === null)
@@ -321,7 +321,7 @@ export class Comparison {
       baseline,
       isBaselineUnsure,
       isRetyped,
-      isRenamed,
+      renamed,
       late,
       boundaries,
       counts,
@@ -332,8 +332,8 @@ export class Comparison {
     const { outbox, lists, pipeline } = context;
     const { gap } = log;
     // After the id column has changed its type or a table its name, the old rows match no record, and are reported as
-    // unknown instead of missing. With a gap they count as missing, because some of them really are.
-    const isUnknown = (isRetyped || isRenamed) && !hasGap;
+    // unknown instead of missing. With a gap, or beside another table's, they count as missing, because some of them really are.
+    const isUnknown = (isRetyped || renamed === 'all') && !hasGap;
     const { changed, ...listed } = await this.#listMissing(isUnknown ? undefined : onMissing, late);
     const missing = isUnknown
       ? { missing: 0, undeliverable: 0, missingRows: [], unknown: listed.missing }
@@ -359,7 +359,7 @@ export class Comparison {
       // The baseline hides nothing if the history or the log has all of its rows.
       isBaselineUnsure: isBaselineUnsure && counts.preexisting + changed > 0,
       isRetyped,
-      isRenamed,
+      isRenamed: renamed !== 'none',
       abandonsStart:
         gap !== null && StartPlan.among(notes.all)?.hasEntriesAfter(log.offset.watermark) === true,
       hasRowsWithoutId: hasGap && (await outbox.hasRowsWithoutId()),
