@@ -174,8 +174,9 @@ function mayHaveUsedKey({ filtered, key }: Pick<RecordedEntry, 'filtered' | 'key
 }
 
 /**
- * Whether only a time can be compared with the insert, and the event's position shows that it is another one, because no span has had it. The
- * event could still have come in a start snapshot, from another server, or in a span that has expired, which must be ruled out.
+ * Whether only a time can be compared with the insert, and the event counts as another one because no span has had its position. The
+ * event could still have come in a start snapshot, from another server, or in a span that has expired. That must be ruled out, unless
+ * the table's ids have come again.
  */
 export function isOtherThanForgotten(records: Records, event: OutboxEvent, insert: Insert): boolean {
   const [{ stream, notes }, { position }, spans] = [records, event, records.spans()];

@@ -41,10 +41,6 @@ export function insertBefore(time: number): Insert {
   return { transaction, checksum: null, server: null };
 }
 
-function isOnlyTime({ checksum, stamp }: Insert): boolean {
-  return checksum === null && stamp === undefined;
-}
-
 /**
  * A row of a Postgres snapshot has its `xmin` as the transaction, so only its position shows where it comes from. An `Insert` has no
  * position and needs none: the slot begins at the snapshot, so the log does not bring that row again.
@@ -137,19 +133,16 @@ export function sameInsert(
   );
   // A change of `outboxes` renumbers a transaction's rows. Only the number tells equal ones apart.
   const isTwin = wasRead && ofTransaction.every((one) => isAlike(one, event, rules));
-  // Every event fits a record that has only a time, so a fingerprint counts for more.
-  const same = alike
-    .toSorted((a, b) => Number(isOnlyTime(a)) - Number(isOnlyTime(b)))
-    .find((one) => {
-      // Nearly any row fits an undeliverable one, so nearness alone proves too little there.
-      const isComparable = (one.checksum === UNDELIVERABLE_CHECKSUM) === isUndeliverable(event);
-      if (isFromTable(one)) return time <= timeOf(one) + (isComparable ? CLOCK_TOLERANCE : 0);
-      if (ofTransaction.includes(one)) return !isTwin;
-      // Another server may number a transaction differently, or log another time for it. On one server the time must fit too,
-      // because Postgres gives the id of a lost transaction to a later one.
-      const isNear = one.isGone !== true && isComparable && Math.abs(time - timeOf(one)) <= CLOCK_TOLERANCE;
-      return one.server !== rules.server && (one.transaction.id === transaction.id || isNear);
-    });
+  const same = alike.find((one) => {
+    // Nearly any row fits an undeliverable one, so nearness alone proves too little there.
+    const isComparable = (one.checksum === UNDELIVERABLE_CHECKSUM) === isUndeliverable(event);
+    if (isFromTable(one)) return time <= timeOf(one) + (isComparable ? CLOCK_TOLERANCE : 0);
+    if (ofTransaction.includes(one)) return !isTwin;
+    // Another server may number a transaction differently, or log another time for it. On one server the time must fit too,
+    // because Postgres gives the id of a lost transaction to a later one.
+    const isNear = one.isGone !== true && isComparable && Math.abs(time - timeOf(one)) <= CLOCK_TOLERANCE;
+    return one.server !== rules.server && (one.transaction.id === transaction.id || isNear);
+  });
   return same ?? exact[0];
 }
 

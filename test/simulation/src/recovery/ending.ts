@@ -85,18 +85,14 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   // `repaired` lacks a parked row whose entry is gone.
   const hasExpiredLoss = [...world.faults.lostFromRepair].some((row) => world.mayHaveExpired(row));
   const mayBeForgotten = rows.some((row) => world.mayBeForgotten(row));
-  // An erasure does not explain a row that was gone before it.
-  const wasTruncated = world.rows.some(
-    (row) => !world.discarded.has(row) && world.rows.slice(row.n + 1).some(({ id }) => id === row.id),
-  );
   judge(
     world,
     'the table does not make up for expired events',
     isRebuild ? outcome : await replayAll(world, 'fromTable'),
     () =>
-      exempt('unreplayableRange', deleted().length > 0 || wasTruncated) ||
+      exempt('unreplayableRange', deleted().length > 0) ||
       exempt('unacceptedReformat', world.wereTextsRestored || world.wereTakenForNew) ||
-      // An expired record does not show that its commit was lost, so a row that takes its id seems to have replaced it.
+      // A row that has taken an expired id seems to have replaced its event, even if that was erased or its commit lost.
       exempt('expiredLoss', hasExpiredLoss || world.rows.some((row) => world.hasOldId(row))) ||
       exempt('undeletedRow', mayBeForgotten),
   );

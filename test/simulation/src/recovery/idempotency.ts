@@ -122,7 +122,7 @@ export class IdempotencyKeys {
       ) ||
       exempt('undeletedRow', world.mayBeForgotten(row)) ||
       // An expiry that a restore overtakes lists ids of which the history then has no record.
-      exempt('unnoticedRestore', world.scenario.setup.expires && world.storeRestores > 0) ||
+      exempt('unnoticedRestore', world.storeRestores > 0 && world.mayHaveExpired(row)) ||
       exempt('vagueRecord', this.#hasVagueRecord(row))
     );
   }

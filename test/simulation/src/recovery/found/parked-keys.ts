@@ -748,6 +748,6 @@ export const parkedKeys: readonly Found[] = [
   },
   {
     name: 'a corrected row moved to its key ahead of an older event that waited to be stored',
-    scenario: recoveryScenarioOf(921024331),
+    scenario: { ...recoveryScenarioOf(921024331), seed: 212 },
   },
 ];
