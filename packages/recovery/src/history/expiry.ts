@@ -116,7 +116,8 @@ export class Expiry {
       const ids = new Set(await this.#committedIds(segment));
       const existing = await this.#existing([...ids]);
       const found = new Set(existing);
-      if (await this.#losesEvents(segment, ids, found)) {
+      const losesEvents = await this.#losesEvents(segment, ids, found);
+      if (losesEvents) {
         if (await this.#haveReturned([...ids].filter((id) => !found.has(id)))) continue;
         await this.#noteDeletion();
       }
@@ -128,6 +129,7 @@ export class Expiry {
       // After a repair, or an offset that was moved back, the span that ends the log is not the newest.
       const open = furthestSpan(this.#owned.spans, (a, b) => this.#context.stream.compare(a, b));
       if ((await store.expire(fence, segment, existing, open?.id)) === 'fenced') break;
+      if (losesEvents) await this.#noteDeletion();
       remembered += existing.length;
     }
     return remembered;
@@ -228,11 +230,13 @@ export class Expiry {
       const existing = new Set(await this.#existing(ids));
       const gone = ids.filter((id) => !existing.has(id));
       if (gone.length > 0) {
-        if (!(await this.#wereErased(gone))) {
+        const losesEvents = !(await this.#wereErased(gone));
+        if (losesEvents) {
           if (await this.#haveReturned(gone)) continue;
           await this.#noteDeletion();
         }
         await store.forget(fence, gone);
+        if (losesEvents) await this.#noteDeletion();
       }
       this.#sweptTo = ids[SWEEP_PAGE - 1] ?? null;
       if (this.#sweptTo === null) return;
@@ -258,7 +262,10 @@ export class Expiry {
     }
   }
 
-  /** Call it before the ids are dropped. From then on, the table and the history together no longer have every event. */
+  /**
+   * Call it before the ids are dropped. From then on, the table and the history together no longer have every event. Call it
+   * afterwards too, because a restore between the two writes undoes only the first.
+   */
   async #noteDeletion(): Promise<void> {
     // The note is read each time, because a restore of the store may have removed it.
     await (await this.#notes()).setDeletedRows();

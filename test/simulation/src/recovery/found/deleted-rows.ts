@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** Rows that were deleted, and ids that were reused. */
@@ -487,5 +488,9 @@ export const deletedRows: readonly Found[] = [
         ],
       },
     ),
+  },
+  {
+    name: 'a restore undid the note of a deletion just before the expiry',
+    scenario: recoveryScenarioOf(950008730),
   },
 ];
