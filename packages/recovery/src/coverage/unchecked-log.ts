@@ -1,11 +1,12 @@
 import { parseIdentity, type Position, type SourceIdentity } from '@strandline/core';
 import { isLogPosition, isSameLog } from '@strandline/delivery';
+import { isUnexpired } from '../history/expired-keys.js';
 import { gapName } from '../history/notes.js';
 import type { Stretch } from '../history/stretches.js';
 import type { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
 import { readIds } from '../repair/unread-ids.js';
-import { beganLate, hasLostRows } from './deleted-rows.js';
+import { beganLate } from './deleted-rows.js';
 
 /*
  * After a change of server, only the log that follows the offset is checked against the table. The part before the
@@ -45,7 +46,8 @@ export async function mayOmitEvents(timeline: Timeline, stretch: Stretch): Promi
   if (stretch.step !== null || !(await isUnchecked(timeline, stretch))) return false;
   const { request, notes, state } = timeline;
   // In each of these cases some events have no remembered id, so the log cannot be checked for them.
-  if (notes.hasUncomparedGap || beganLate(timeline) || hasLostRows(notes)) return true;
+  const hasForgotten = notes.hasDeletedRows && !isUnexpired(timeline.spans);
+  if (notes.hasUncomparedGap || notes.hasDoubts || hasForgotten || beganLate(timeline)) return true;
   // Only a stretch that begins at the start of the log can be checked. Remembered ids have no positions, so they cannot
   // show that a later position means the same place as on the former server.
   if (timeline.compare(stretch.after, state.earliest ?? stretch.after) > 0) return true;
