@@ -39,7 +39,9 @@ const CHANGED_ROWS: LogDoubt = {
  */
 export async function replayCheck(
   config: PipelineConfig,
-  stream: SourceStream,
+  stream: SourceStream & {
+    readonly slice: { onOthers: ((events: readonly OutboxEvent[]) => void) | undefined };
+  },
   opening: Pick<LogReaderRequest, 'signal' | 'log'> & { readonly doubts?: LogDoubts },
 ): Promise<ReuseCheck | undefined> {
   const [{ name: pipeline, history }, lists] = [config, listsOf(config)];
@@ -62,11 +64,17 @@ export async function replayCheck(
     return place.kind === 'repair' ? hasFinished(spans, place.plan) : place.kind !== 'older row';
   };
   const seen = new SeenIds(spans, stream.identity);
-  if (saved !== null && !isPassed({ position: stream.offset.watermark }))
-    for await (const event of unreadBefore(config, inLog(saved), stream, opening)) {
+  // The pipeline will give plain keys to the unread events that the replay leaves out, so it must not give those to later inserts.
+  const noteUnread = (events: readonly OutboxEvent[]): void => {
+    const last = events.at(-1);
+    for (const event of last === undefined || isPassed(last) ? [] : events) {
       const id = integerOf(event.id, event.table);
-      if (id !== null && !isPassed(event)) seen.add(event.table, id);
+      if (id !== null && isLogPosition(event.position) && !isPassed(event)) seen.add(event.table, id);
     }
+  };
+  stream.slice.onOthers = noteUnread;
+  if (saved !== null && !isPassed({ position: stream.offset.watermark }))
+    for await (const events of unreadBefore(config, inLog(saved), stream, opening)) noteUnread(events);
   const hasRunHere =
     ofThisLog.some((span) => span === spans.at(-1)) &&
     saved !== null &&
@@ -97,26 +105,25 @@ async function lettersOf(
 }
 
 /**
- * The events between the pipeline's offset and a replay that begins ahead of it. The pipeline will give them their plain keys, so the
- * replay must not give those to later inserts. At a gap, they are the rest of the log. A row of the gap comes from the table, which
- * has only the latest insert of its id.
+ * The events between the pipeline's offset and a replay that begins ahead of it. At a gap, they are the rest of the log. A row of the
+ * gap comes from the table, which has only the latest insert of its id.
  */
 async function* unreadBefore(
   { name: pipeline, source }: PipelineConfig,
   { watermark: after, identity }: OffsetSeed,
   stream: SourceStream,
   { signal, log }: Pick<LogReaderRequest, 'signal' | 'log'>,
-): AsyncGenerator<OutboxEvent> {
+): AsyncGenerator<readonly OutboxEvent[]> {
   const start = stream.offset.watermark;
   if (![start, after].every(isLogPosition) || compareIdentities(identity, stream.identity, 'log') !== 'same')
     return;
   if (stream.compare(after, start) >= 0) return;
   async function* read(
     request: Pick<LogReaderRequest, 'from' | 'isOffset' | 'passesDrops'>,
-  ): AsyncGenerator<OutboxEvent> {
+  ): AsyncGenerator<readonly OutboxEvent[]> {
     await using reader = await source.reader({ pipeline, signal, log, ...request });
     for await (const events of eventsUntil(reader, start, signal))
-      yield* events.filter(({ position }) => reader.compare(position, start) <= 0);
+      yield events.filter(({ position }) => reader.compare(position, start) <= 0);
   }
   try {
     yield* read({ from: { after, identity }, isOffset: true });

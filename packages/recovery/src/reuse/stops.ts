@@ -62,6 +62,10 @@ export async function openReuses(config: PipelineConfig): Promise<PipelineError[
   return reuses.flatMap(([, reuse]) => (reuse.answer === undefined ? idsReused(reuse, pipeline) : []));
 }
 
+export function isStoppedAtReuse({ all }: HistoryNotes): boolean {
+  return all.each(REUSE).some(([, { answer }]) => answer === undefined);
+}
+
 /** Whether the pipeline has ever stopped at an id that a new row may have. */
 export function hasReusedIds({ all }: HistoryNotes): boolean {
   return all.each(REUSE).some(([, { answer }]) => answer?.is !== 'moved');

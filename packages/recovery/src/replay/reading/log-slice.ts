@@ -42,6 +42,8 @@ export function readThrough(
 
 /** Reads the events of a log that match a filter, up to an end. Events that do not match count as passed. */
 export class LogSlice {
+  /** Is given the events of each batch that have another key or type than the wanted ones. */
+  onOthers: ((events: readonly OutboxEvent[]) => void) | undefined;
   readonly #reader: LogReader;
   readonly #filter: EventSelection;
   readonly #end: LogEnd | null;
@@ -82,16 +84,19 @@ export class LogSlice {
   #select(batch: SourceBatch): SourceBatch {
     const reach = this.#reachOf(batch);
     const events: OutboxEvent[] = [];
+    const others: OutboxEvent[] = [];
     for (const event of batch.events.map(parkable)) {
-      if (this.#isBeyond(event, reach)) {
-        this.#isOver = true;
-        return { events, passed: this.#position };
-      }
+      this.#isOver = this.#isBeyond(event, reach);
+      if (this.#isOver) break;
       this.#position = event.position;
-      if (this.#filter.hasKey?.(event.key) === false) continue;
-      if (this.#matches(event) && this.#filter.pipelineFilter?.rejects(event) !== true) events.push(event);
-      else if (this.#filter.tally) this.#filter.tally.skipped += 1;
+      const isOfGroup = this.#filter.hasKey?.(event.key) !== false;
+      const matches = isOfGroup && this.#matches(event);
+      if (!matches) others.push(event);
+      if (matches && this.#filter.pipelineFilter?.rejects(event) !== true) events.push(event);
+      else if (isOfGroup && this.#filter.tally) this.#filter.tally.skipped += 1;
     }
+    this.onOthers?.(others);
+    if (this.#isOver) return { events, passed: this.#position };
     if (batch.passed !== null) this.#position = batch.passed;
     if (reach === 'end' && this.#end !== null)
       this.#isOver = this.#reader.compare(this.#position, this.#end.until) >= 0;

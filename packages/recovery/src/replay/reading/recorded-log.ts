@@ -20,6 +20,7 @@ import { requireEnd } from '../../history/open-log.js';
 import { Pin } from '../../history/pin.js';
 import { listsOf } from '../../history/notes.js';
 import { replacedAmong } from '../../reuse/earlier-inserts.js';
+import { isStoppedAtReuse } from '../../reuse/stops.js';
 import { Restorer } from '../../history/restore.js';
 import { hasFinished } from '../../history/spans.js';
 import { entriesOf, type Stretch } from '../../history/stretches.js';
@@ -203,8 +204,13 @@ async function openRange(
   const recordedBy = {
     store: history.store,
     pipeline: name,
-    replacedAmong:
-      lists && ((events: readonly OutboxEvent[]) => replacedAmong({ lists, pipeline: name }, events)),
+    // While the pipeline is stopped at a reused id, it has not recorded which other ids have come again.
+    replacedAmong: async (events: readonly OutboxEvent[]) =>
+      isStoppedAtReuse(timeline.notes)
+        ? events
+        : lists
+          ? replacedAmong({ lists, pipeline: name }, events)
+          : [],
   };
   const restorer = new Restorer(source, opening, timeline.notes.keysChangedAt, recordedBy);
   const rangeLog = new RangeLog((position) => timeline.openLog(position, until));

@@ -271,4 +271,16 @@ export const reusedIds: readonly Found[] = [
     name: 'a replay repeats a forgotten event of a table whose ids have come again',
     scenario: recoveryScenarioOf(911013929),
   },
+  {
+    name: "a replay of one key gave a row the idempotency key of another key's unread event",
+    scenario: recoveryScenarioOf(950004944),
+  },
+  {
+    name: 'a replay took a new row for a correction while the pipeline was stopped at a reused id',
+    scenario: recoveryScenarioOf(951001298),
+  },
+  {
+    name: 'a reused id made a replay doubt the log although nothing had expired',
+    scenario: recoveryScenarioOf(950003251),
+  },
 ];
