@@ -168,9 +168,9 @@ async function mark(context: EraseContext, listing: Listing, parts: readonly Par
 
 async function remove(context: EraseContext, listing: Listing, parts: readonly Part[]): Promise<Removal> {
   const { store, letters, outbox } = context;
-  for (const { reader, marks, entries, letters: ids, keys } of parts) {
-    // The second check may have found further records, or a new pipeline.
-    await addMarks(store, reader.pipeline, marks);
+  // The second check may have found further records or a new pipeline, or have waited out a failover that lost the marks.
+  await mark(context, listing, parts);
+  for (const { reader, entries, letters: ids, keys } of parts) {
     await store.removeContent(reader.pipeline, entries);
     if (ids.length > 0 && (await letters.erase(reader.pipeline, ids)) === 'released')
       throw beingRetried(reader, keys.size === 1 ? [...keys.keys()][0] : undefined);

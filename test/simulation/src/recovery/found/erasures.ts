@@ -136,4 +136,8 @@ export const erasures: readonly Found[] = [
     name: 'a stopped pipeline had entries of a key that the erasing one had forgotten',
     scenario: recoveryScenarioOf(918008014),
   },
+  {
+    name: 'a failover lost the shared marks while an erasure waited',
+    scenario: recoveryScenarioOf(952003867),
+  },
 ];
