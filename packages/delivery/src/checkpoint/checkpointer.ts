@@ -44,6 +44,7 @@ interface Written {
  * not stop the offset: it then names a checkpoint that the store lacks, and a start would resume from the last stored one.
  */
 export class Checkpointer implements CommitPrerequisite {
+  readonly firstRanges: Positions['completed'];
   readonly #context: SessionContext;
   readonly #store: CheckpointStore;
   readonly #server: string | null;
@@ -71,6 +72,7 @@ export class Checkpointer implements CommitPrerequisite {
     renumbered?: RenumberedDeadLetters,
   ) {
     this.#context = context;
+    this.firstRanges = first.ranges;
     this.#store = first.store;
     this.#server = first.server;
     this.#schedule = new CheckpointSchedule(context.config.commitInterval);

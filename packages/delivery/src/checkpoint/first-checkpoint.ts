@@ -18,6 +18,8 @@ export interface FirstCheckpoint {
   readonly witnesses?: string | undefined;
   /** The last owner ended between a checkpoint and its offset. In an idle log, nothing else would make that catch up. */
   readonly isOffsetBehind: boolean;
+  /** The session's settled ranges without those that were ahead of the checkpoint, whose events the history may lack. */
+  readonly ranges: Offset['completed'];
 }
 
 /** The witnesses of the effects that a start from this progress would not apply again. */
@@ -57,7 +59,8 @@ export async function firstCheckpoint(
     identity: unbound(ownerIdentity(stream, records)),
   };
   const result = await store.save({ pipeline: storedAs(config), epoch }, { ...first, watermark });
-  return result === 'fenced'
-    ? result
-    : { ...first, store, server, isOffsetBehind: holds && saved.watermark !== watermark };
+  if (result === 'fenced') return result;
+  const ranges = (holds && recordsOf(saved.identity).ahead?.server === server ? saved : stream.offset)
+    .completed;
+  return { ...first, store, server, ranges, isOffsetBehind: holds && saved.watermark !== watermark };
 }

@@ -43,6 +43,8 @@ export interface CommitPrerequisite {
   readonly needsCommit: boolean;
   /** Its last write has failed. A `beforeCommit` that has nothing to write succeeds all the same. */
   readonly isFailing?: boolean;
+  /** The ranges of an offset that stays where the session has begun. */
+  readonly firstRanges?: Positions['completed'];
   /** Stores everything that is settled now, and returns the records to save with the offset. */
   beforeCommit(watermark: Position, revision: number): Promise<Records>;
   /** Whether the offset should stay where it is for now, so that more events share the next `beforeCommit`. */
@@ -111,7 +113,10 @@ export class Committer {
     this.#revision = context.stream.offset.revision;
     this.savedRevision = this.#revision;
     this.watermark = context.stream.offset.watermark;
-    this.#sent = context.stream.offset;
+    this.#sent = {
+      watermark: this.watermark,
+      completed: prerequisite?.firstRanges ?? context.stream.offset.completed,
+    };
     this.ownerServer = recordsOf(context.stream.offset.identity).ownerServer;
     this.#hurryAt = Math.ceil(context.config.window.events / 2);
     this.#offsetStore = new OutageLog(context.log, OFFSET_STORE);
