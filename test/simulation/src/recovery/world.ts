@@ -159,6 +159,7 @@ export class World implements Facts {
         this.hasUnaccepted &&
         /The automatic repair was refused|differs from its record|cannot be told from/.test(error.message);
       const omitted = /it omits row (\S+)\./.exec(error.message)?.[1];
+      const differing = /row (\S+) differs from its record/.exec(error.message)?.[1];
       const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
       if (
         !this.faults.needsOperator &&
@@ -167,7 +168,7 @@ export class World implements Facts {
         // The table was truncated during the check. The reuse would have stopped the pipeline anyway.
         !exempt(
           'outdatedAnswer',
-          this.rows.some((row) => row.id === omitted && this.hasOldId(row)),
+          this.rows.some((row) => row.id === (omitted ?? differing) && this.hasOldId(row)),
         )
       )
         this.oracle.broken('the pipeline stops needlessly', error.message);

@@ -283,4 +283,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a reused id made a replay doubt the log although nothing had expired',
     scenario: recoveryScenarioOf(950003251),
   },
+  {
+    name: 'the table is truncated during the check of a new server',
+    scenario: recoveryScenarioOf(951020800),
+  },
 ];
