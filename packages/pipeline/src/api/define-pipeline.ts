@@ -132,6 +132,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
           !config.partitioned &&
           (await askSource(config, (opening) => config.source.inspect(opening)))?.isOwned === true,
         checkIdentity: (dryRun) => (dryRun ? identity.checkEnvironment('read') : identity.check()),
+        checkServer: () => replayGaps.checkIfNew(),
       },
     );
   }

@@ -25,6 +25,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
       `A ${request.mode} of several keys needs the history of a Postgres, MySQL or MariaDB source.`,
       'Take one key at a time with key (--key).',
     );
+  await replay.live.checkServer();
   // A rebuild through a named handler stops no live events, but its holds still show which keys are half rebuilt.
   const lock = replay.holdOf === null ? null : new NameLock(replay);
   await lock?.free();

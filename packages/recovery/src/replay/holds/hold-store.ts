@@ -12,6 +12,8 @@ export interface ReplayHost {
   /** Whether a process holds the source's lock. False if the source cannot tell. */
   isOwned(): Promise<boolean>;
   checkIdentity(dryRun: boolean): Promise<void>;
+  /** Throws if no owner has checked the log of a new server yet, and it fails the check. */
+  checkServer(): Promise<void>;
 }
 
 /**

@@ -1215,4 +1215,12 @@ export const failovers: readonly Found[] = [
     name: 'the SQL store was restored during the check of a new server',
     scenario: recoveryScenarioOf(917014915),
   },
+  {
+    name: 'a start saved the ranges ahead of the checkpoint as ordinary ones, and a failover refuted the log',
+    scenario: recoveryScenarioOf(951007118),
+  },
+  {
+    name: 'a rebuild trusted the unread log of a server that no owner had checked',
+    scenario: recoveryScenarioOf(952007432),
+  },
 ];
