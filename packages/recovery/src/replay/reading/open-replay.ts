@@ -223,9 +223,8 @@ async function openLog(
 
 /** Whether the pipeline has ever run. If its offset is lost, the checkpoint in the SQL store still shows that. */
 async function hasRun(config: PipelineConfig): Promise<boolean> {
-  return (
-    (await config.offsets.load(storedAs(config))) !== null || (await loadProgress(config)).behind !== null
-  );
+  const { saved, behind } = await loadProgress(config);
+  return saved !== null || behind !== null;
 }
 
 export function offsetNameOf({ config, request }: Pick<OpenReplayRequest, 'config' | 'request'>): string {
