@@ -19,6 +19,7 @@ import { Timeline } from '../history/timeline.js';
 import { acceptRows, idsOf, sampleOf, type BaselineList } from '../repair/baseline.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { OnIds } from '../repair/unread-ids.js';
+import { replacedAmong } from '../reuse/earlier-inserts.js';
 import { hasReusedIds } from '../reuse/stops.js';
 import { IdJoin, type Reason } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
@@ -268,7 +269,7 @@ export class Comparison {
       timeline !== null && (hasGap || mayHaveOldIds) ? new RowCheck(context, timeline, gaps, lost) : null;
     if (this.#recentRows === null) await this.#addSettled();
     else await this.#addRecent(this.#recentRows, timeline, gaps, log.offset.watermark);
-    if (!isStrict) await this.#addDeadLetters();
+    if (!isStrict) await this.#addDeadLetters(timeline !== null && hasReusedIds(timeline.notes));
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     await this.#check?.checkOthers((await waitingLetters(context)).map(recordOfLetter));
     const hasOtherSample = (await this.#check?.checkOthers(earlier.flatMap(sampleOf))) === true;
@@ -521,10 +522,13 @@ export class Comparison {
     });
   }
 
-  async #addDeadLetters(): Promise<void> {
+  async #addDeadLetters(mayBeReplaced: boolean): Promise<void> {
     const { deadLetters, pipeline, signal } = this.#context;
     const check = this.#check;
-    for await (const letters of deadLetterPages(deadLetters, pipeline, signal)) {
+    for await (const page of deadLetterPages(deadLetters, pipeline, signal)) {
+      const events = page.map(({ event }) => event);
+      const replaced = new Set(mayBeReplaced ? await replacedAmong(this.#context, events) : []);
+      const letters = page.filter(({ event }) => !replaced.has(event));
       await this.#join.addKnown(
         'deadLetters',
         (await check?.deadLetterIds(letters)) ?? letters.map(({ event }) => event.id),
