@@ -27,6 +27,8 @@ export class Faults {
   readonly undeleted = new Set<Row>();
   /** Discarded rows of a cluster that was left before the pipeline had claimed its offset on the promoted server. */
   readonly lostBeforeMove = new Set<Row>();
+  /** The rows of `gaveUpOmitted`. */
+  readonly givenUpOmitted = new Set<Row>();
   /** Discarded rows that a repair had parked. */
   readonly lostFromRepair = new Set<Row>();
   /** For rows whose positions have shifted: the one that a user can have saved, if the row was settled by then. */
@@ -121,6 +123,7 @@ export class Faults {
     const hidden = [...this.#unshifted].flatMap(([row, point]) =>
       point > read && row.point <= read ? row : [],
     );
+    for (const row of [...database.omitted, ...hidden]) this.givenUpOmitted.add(row);
     oracle.passed([...database.omitted, ...hidden]);
   }
 

@@ -76,7 +76,11 @@ export class IdempotencyKeys {
         // A process of 0.7.0 gives the plain key even to an id that was accepted as reused, so the changelog forbids it then.
         const isByOldProcess =
           !other.isChecked && (this.#hasStopped || other.row.n > row.n) && this.#world.wasHistoryOff;
-        const isKnown = session !== null && !isByOldProcess && (isStored || other.sessions.has(session));
+        // Only a replay, which records nothing, has used the key for the other row. The pipeline has read that row later.
+        const isOfGap =
+          !other.isChecked && (this.#keys.get(other.row)?.key ?? key) !== key && faults.wasOffsetSet;
+        const isKnown =
+          session !== null && !isByOldProcess && !isOfGap && (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }

@@ -110,6 +110,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
   const mayLack = (row: Row): boolean =>
     isOutdated(world.discarded.has(row) || (reportsChange && !world.isInTable(row))) ||
     exempt('deletedWithoutTrace', traceless.has(row)) ||
+    exempt('acceptedLoss', after !== undefined && faults.givenUpOmitted.has(row)) ||
     exempt('expiredEvents', !isWhole && isExpired(row)) ||
     (reportsRepair && !isWhole && after !== undefined && world.database.omitted.has(row));
   const repaired = earlier.union(repairedIds(world));

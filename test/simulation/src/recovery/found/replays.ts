@@ -1094,4 +1094,12 @@ export const replays: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'a lost offset came back between two reads, and the pipeline seemed never to have run',
+    scenario: recoveryScenarioOf(953008422),
+  },
+  {
+    name: "a replay begins after a move that has given up a new server's omitted rows",
+    scenario: recoveryScenarioOf(953005201),
+  },
 ];

@@ -287,4 +287,12 @@ export const reusedIds: readonly Found[] = [
     name: 'the table is truncated during the check of a new server',
     scenario: recoveryScenarioOf(951020800),
   },
+  {
+    name: 'the dead letter of an earlier event accounted for a skipped row with its id',
+    scenario: recoveryScenarioOf(954009192),
+  },
+  {
+    name: "a replay used the key of a gap's event, which the pipeline then parked under another",
+    scenario: recoveryScenarioOf(954003788),
+  },
 ];
