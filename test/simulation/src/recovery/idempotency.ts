@@ -76,11 +76,11 @@ export class IdempotencyKeys {
         // A process of 0.7.0 gives the plain key even to an id that was accepted as reused, so the changelog forbids it then.
         const isByOldProcess =
           !other.isChecked && (this.#hasStopped || other.row.n > row.n) && this.#world.wasHistoryOff;
-        // Only a replay, which records nothing, has used the key for the other row. The pipeline has read that row later.
-        const isOfGap =
-          !other.isChecked && (this.#keys.get(other.row)?.key ?? key) !== key && faults.wasOffsetSet;
         const isKnown =
-          session !== null && !isByOldProcess && !isOfGap && (isStored || other.sessions.has(session));
+          session !== null &&
+          !isByOldProcess &&
+          !this.#isRecordedAfter(other, event) &&
+          (isStored || other.sessions.has(session));
         if (!exempt('unrecordedInsert', !isKnown))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }
@@ -152,6 +152,17 @@ export class IdempotencyKeys {
   /** A higher id has committed before it. */
   #isLate({ n, id }: Row): boolean {
     return this.#world.rows.slice(0, n).some((row) => Number(row.id) > Number(id));
+  }
+
+  /** A dead letter gets its key when it is read. A move back or a repair can bring the other row into the history only after that. */
+  #isRecordedAfter(other: Use, event: OutboxEvent): boolean {
+    const first = this.#recorded
+      .values()
+      .find((name) => name === entryName(event) || other.entries.has(name));
+    return (
+      first === entryName(event) &&
+      (this.#isRecorded(other) || this.#world.letterOf(other.row) === 'repaired')
+    );
   }
 
   #isRecorded({ entries }: Use): boolean {

@@ -30,7 +30,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     ...(option === 'allowIncomplete' && { allowIncomplete: true }),
     ...(option === 'fromTable' && after === undefined && { fromTable: true }),
   };
-  const { rewinds } = faults;
+  const [{ rewinds }, { storeRestores }] = [faults, world];
   const isOutdated = (applies: boolean): boolean =>
     exempt('outdatedAnswer', applies && faults.rewinds !== rewinds);
   const broken = oracle.broken.bind(oracle);
@@ -76,6 +76,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     isPoisonSkipped &&
     world.rows.length === rowsBefore &&
     !mayFail &&
+    !exempt('outdatedAnswer', world.storeRestores !== storeRestores) &&
     !exempt('unacceptedReformat', world.wereTextsRestored) &&
     !exempt(
       'erasedWithoutHistory',

@@ -1102,4 +1102,8 @@ export const replays: readonly Found[] = [
     name: "a replay begins after a move that has given up a new server's omitted rows",
     scenario: recoveryScenarioOf(953005201),
   },
+  {
+    name: 'a failover takes a skip back while a replay runs',
+    scenario: recoveryScenarioOf(953016181),
+  },
 ];

@@ -295,4 +295,8 @@ export const reusedIds: readonly Found[] = [
     name: "a replay used the key of a gap's event, which the pipeline then parked under another",
     scenario: recoveryScenarioOf(954003788),
   },
+  {
+    name: 'a failover brought back an unrecorded row whose id a dead letter has',
+    scenario: recoveryScenarioOf(953024431),
+  },
 ];
