@@ -20,7 +20,7 @@ export function noHistory(slot: string, from: string): Error {
   return new PostgresSourceError(
     'PG_HISTORY_GONE',
     `Cannot read the log from ${from}: the replication slot ${slot} does not exist.`,
-    'Start the pipeline to create the slot. The log can be read from that point on.',
+    'Start the pipeline, which creates the slot or says how to repair the gap. The log can be read from that point on.',
   );
 }
 

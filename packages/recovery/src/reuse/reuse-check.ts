@@ -294,7 +294,7 @@ export class ReuseCheck implements IdCheck {
       return idsReused(
         reuse,
         pipeline,
-        'Start the pipeline, which asks about this row. Run the same command when it has passed it.',
+        'Start the pipeline, which asks about this row. When you have answered, run the same command again.',
       );
     const list = notes.all.list(REUSE, name);
     // A process that is restarted again and again must not undo the operator's answer.
