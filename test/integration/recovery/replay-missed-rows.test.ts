@@ -52,8 +52,8 @@ test.each(sourceKinds)(
   },
 );
 
-/** Delivers the rows 1 to 3 from a MariaDB primary, and row 4 from its promoted replica. */
-async function failOver(app: InitProject, replica: MysqlReplica, omitsRow: boolean): Promise<void> {
+/** Delivers row 1 from a MariaDB primary, and then inserts row 2. */
+async function replicate(app: InitProject, replica: MysqlReplica, omitsRow: boolean): Promise<void> {
   await app.sql('create table notes (id serial)');
   await app.deliver(1);
   await replica.catchUp();
@@ -73,6 +73,11 @@ async function failOver(app: InitProject, replica: MysqlReplica, omitsRow: boole
       ],
     );
   await app.sqlOn(replica, 'start slave');
+}
+
+/** Delivers the rows 1 to 3 from the primary, and row 4 from its promoted replica. */
+async function failOver(app: InitProject, replica: MysqlReplica, omitsRow: boolean): Promise<void> {
+  await replicate(app, replica, omitsRow);
   await app.start();
   await app.insert(3);
   await app.delivered(1, 2, 3);
@@ -138,3 +143,29 @@ test.each([true, false])(
     ]);
   },
 );
+
+test("neither a rebuild of keys nor startFrom trusts a new server's log that no owner has checked", async () => {
+  await using primary = await startMariadb({ origin: 'local', exclusive: true });
+  await using replica = await startReplica(primary, { origin: 'local' });
+  await using app = await InitProject.createWithHistory(primary);
+  await replicate(app, replica, true);
+  await app.insert(3);
+  await replica.catchUp();
+  await replica.promote();
+  app.server = app.primary = replica;
+  app.edit('handle(event', 'onReplayStart() {}, $&');
+  await expect((await app.define()).rebuild({ key: 'a' })).rejects.toMatchObject({
+    code: 'PIPELINE_LOG_INCOMPLETE',
+  });
+
+  const name = `${app.name}-outbox`;
+  app.edit(`name: '${name}',`, `name: 'second', startFrom: { pipeline: '${name}', at: 'earliest' },`);
+  const second = await app.start();
+  expect(JSON.stringify(second.status())).toContain('PIPELINE_LOG_UNCHECKED');
+  expect(app.ids).toEqual([1]);
+
+  app.edit(/name: 'second'.*/, `name: '${name}',`);
+  await app.start();
+  await waitUntil('both pipelines have every row', () => app.ids.length === 6);
+  expect(app.ids.toSorted((a, b) => a - b)).toEqual([1, 1, 2, 2, 3, 3]);
+});

@@ -23,6 +23,7 @@ import { z } from 'zod';
 import { startSchema } from '../replay/request/options.js';
 import { RecordedLog, type OpenedRange } from '../replay/reading/recorded-log.js';
 import { noBookmark, resolveTarget, startOf, timeWarningAt } from '../replay/request/targets.js';
+import { isUnproven } from '../verify/change-of-server.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -50,13 +51,21 @@ export class Origin {
     const { pipeline: name } = options;
     const opening = { ...request, pipeline: name };
     const recorded = await own.history?.store.state(name);
-    const { saved, offset } = await loadProgress({ ...own, name });
+    const progress = await loadProgress({ ...own, name });
+    const { saved, offset } = progress;
     if (own.history === undefined || !recorded || saved === null || offset === null)
       throw refusal(
         `The ${recorded ? 'offset store has no offset' : 'SQL store has no history'} of the pipeline ${name}.`,
         `Give both pipelines the same offsets and deadLetters, and run ${name} with history first. ${OTHERWISE}`,
       );
     const source = await own.source.sibling({ ...opening, identity: offset.identity });
+    if (await isUnproven(await source.recovery?.(opening), progress))
+      throw new PipelineError(
+        'PIPELINE_LOG_UNCHECKED',
+        `Delivery waits until the pipeline ${name} has checked the log of the new server, which may omit events.`,
+        `Start ${name}. ${OTHERWISE}`,
+        { transient: true },
+      );
     const { retention, payloads } = recorded;
     const config = { ...own, name, source, history: { store: own.history.store, retention, payloads } };
     const state = await source.inspect(opening);
