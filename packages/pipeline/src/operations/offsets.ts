@@ -246,10 +246,10 @@ export class OffsetOperations implements OffsetClient {
   ): Promise<OffsetMove> {
     const checked = by === null || state === null ? {} : await this.#checkLog(by.watermark, state);
     const isLost = await isStoreLost(this.#config);
-    // After a restore of either store, a start would resume at the checkpoint.
-    const { offset, behind } = await loadProgress(this.#config);
+    // After a restore of either store, or a crash between their writes, a start would resume at the checkpoint.
+    const { offset } = await loadProgress(this.#config);
     const move = {
-      ...moveOf(behind === null ? read : offset, by, state),
+      ...moveOf(offset, by, state),
       ...checked,
       ...(timeWarning !== undefined && { timeWarning }),
       ...(isLost && { givesUpDeadLetters: true as const }),
