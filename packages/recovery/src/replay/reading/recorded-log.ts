@@ -315,7 +315,13 @@ export async function startIn(timeline: Timeline, from: LogStart): Promise<First
 export async function tableStart(timeline: Timeline, keys?: ReadonlySet<string>): Promise<FirstPosition> {
   const oldest = await timeline.oldest(0);
   const stretches = stretchesOf(timeline, { after: oldest.position, until: timeline.state.head });
-  const gap = stretches.findLastIndex(({ step }, index) => step === null && index < stretches.length - 1);
+  // The last stretch is usually the unread log. In an idle log it can be a gap, because the empty span after that has no stretch.
+  const newest = timeline.steps.at(-1);
+  const gap = stretches.findLastIndex(
+    ({ step, through }, index) =>
+      step === null &&
+      (index < stretches.length - 1 || (newest?.followsGap === true && newest.start === through)),
+  );
   const { request, notes } = timeline;
   const keepsRows = !request.history.payloads && request.prune === undefined && !hasLostRows(notes);
   const late = keepsRows ? await afterLateRows(timeline, stretches.slice(gap + 1), keys) : null;

@@ -1106,4 +1106,8 @@ export const replays: readonly Found[] = [
     name: 'a failover takes a skip back while a replay runs',
     scenario: recoveryScenarioOf(953016181),
   },
+  {
+    name: 'in an idle log, a replay from the table took the rows of the last gap for the oldest',
+    scenario: recoveryScenarioOf(961003233),
+  },
 ];
