@@ -61,7 +61,10 @@ export class IdempotencyKeys {
         other.transaction === event.transaction.id,
     );
     if (exempt('unrecordedInsert', isMistaken && (faults.hasLostLog || faults.wasOffsetSet))) return;
-    if (key.includes(':') && !rows.some((other) => other.id === row.id && other !== row))
+    // A repair can read a text that is restored before the history has it.
+    const mayBeReformatted = this.#world.wereTextsRestored && event.transaction.id !== row.transaction;
+    const isChanged = key.includes(':') && !rows.some((other) => other.id === row.id && other !== row);
+    if (isChanged && !exempt('unacceptedReformat', mayBeReformatted))
       // The answer that the ids have started over also covers those without a record.
       if (!this.#mayLookNew(row) && !exempt('unrecordedId', this.#hasStopped && this.#mayLackRecords))
         oracle.broken('a key changes although no id is reused', `${nameOf(row)} has ${key}`);

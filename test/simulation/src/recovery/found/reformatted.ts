@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 export const reformatted: readonly Found[] = [
@@ -282,5 +283,9 @@ export const reformatted: readonly Found[] = [
       faults: [{ at: 1844, kind: 'lose log', down: 100 }],
       commands: [{ at: 2271, kind: 'reformat' }],
     },
+  },
+  {
+    name: 'a repair reads a reformatted row whose text is restored before it is handled',
+    scenario: recoveryScenarioOf(961005483),
   },
 ];
