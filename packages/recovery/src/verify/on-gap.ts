@@ -130,7 +130,8 @@ export class OnGap {
       ).catch((cause: unknown) => this.#unlessAccepted(cause));
       if (refutation !== null) throw refutation;
     }
-    this.#checked = subject;
+    // If another process has repaired meanwhile, nothing was compared, and a restore can bring this offset back.
+    if (subject === (await this.#subjectOf(await loadProgress(this.#config)))) this.#checked = subject;
   }
 
   /** For a command, which can come before any owner has checked a new server. */
