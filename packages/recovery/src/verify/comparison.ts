@@ -14,6 +14,7 @@ import {
 } from '@strandline/core';
 import { deadLetterPages, inLog, isLogPosition, repairOf, ROWS_PER_QUERY } from '@strandline/delivery';
 import { Erasures } from '../history/erasures.js';
+import { isVoid } from '../history/generations.js';
 import { HistoryNotes, type Doubt } from '../history/notes.js';
 import { Timeline } from '../history/timeline.js';
 import { acceptRows, idsOf, sampleOf, type BaselineList } from '../repair/baseline.js';
@@ -254,7 +255,7 @@ export class Comparison {
     const lost = gap && {
       offset: log.offset,
       waiting: new Set((await waitingLetters(context)).map(({ event }) => event.id)),
-      unrepeated: await unrepeatedIds(context, log.offset, timeline),
+      unrepeated: await unrepeatedIds(context, log.offset),
     };
     // `verify` can come before the owner has checked a new server.
     const isStrict =
@@ -277,7 +278,10 @@ export class Comparison {
     if (this.#recentRows !== null && this.#check !== null) requireUnchanged(this.#check);
     const baseline = this.#recentRows === null ? await this.#addBaseline() : earlier;
     const isBaselineUnsure =
-      hasGap && (hasOtherSample || baseline.some(({ mayHaveUnread }) => mayHaveUnread));
+      hasGap &&
+      (hasOtherSample ||
+        (this.#hasReusableIds && mayListLostRows(timeline, baseline)) ||
+        baseline.some(({ mayHaveUnread }) => mayHaveUnread));
     const late = new LateRows(this.#afterRead, gaps, gap !== null, timeline, log.offset.watermark);
     return { log, gaps, hasGap, isStrict, baseline, isBaselineUnsure, late };
   }
@@ -580,6 +584,12 @@ export class Comparison {
     }
     return found;
   }
+}
+
+/** Whether a failover has lost commits from before a baseline, so that new rows may have ids that it lists. */
+function mayListLostRows(timeline: Timeline | null, baseline: readonly BaselineList[]): boolean {
+  const lost = timeline?.spans.filter((span) => isVoid(span, timeline.spans)) ?? [];
+  return baseline.some(({ takenAt }) => lost.some(({ since }) => (since ?? '') <= (takenAt ?? '')));
 }
 
 function endsAt({ steps, compare }: Timeline, watermark: Position): boolean {

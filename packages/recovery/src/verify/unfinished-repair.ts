@@ -2,8 +2,6 @@ import type { OffsetChange, OffsetSeed, Position } from '@strandline/core';
 import { PipelineError, repairOf } from '@strandline/delivery';
 import type { Doubt } from '../history/notes.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
-import { planOf } from '../history/spans.js';
-import type { Timeline } from '../history/timeline.js';
 import { deletedRows, RepairPlan } from '../repair/plan.js';
 import { StartPlan } from '../repair/start-plan.js';
 import type { VerifyContext } from './context.js';
@@ -38,22 +36,19 @@ export async function deletedAhead(context: VerifyContext, { watermark }: Offset
 }
 
 /**
- * The ids of the events that an unfinished repair was to repeat, and has not: they are not settled in the offset, and
- * the history has them only from before that repair.
+ * The ids of the recorded events that an unfinished repair would deliver again, because they are not settled in the offset.
  *
- * Suppose that the offset had gone back, so that the repair was to repeat a key's events 1 and 2. It delivers 1, and
- * then the log is lost again. The history has both as settled, but the next repair must still deliver 2, or the key
- * would end on 1.
+ * Suppose that the repair was to repeat a key's events 1 and 2, because the offset had gone back, or a crash had come before it
+ * was saved. It delivers 1, and then the log is lost again. The history has both as settled, but the next repair must still
+ * deliver 2, or the key would end on 1.
  */
 export async function unrepeatedIds(
   context: VerifyContext,
   offset: OffsetChange,
-  timeline: Timeline | null,
 ): Promise<ReadonlySet<string>> {
   const found = new Set<string>();
   const at = repairOf(offset.watermark);
   if (at === null) return found;
-  const own = timeline?.steps.find(({ span }) => planOf(span) === at.plan)?.span.id ?? NaN;
   const rowOf = (position: Position): number => repairOf(position)?.row ?? Infinity;
   const settled = offset.completed.map(({ first, last }) => [rowOf(first), rowOf(last)] as const);
   const isSettled = (row: number): boolean => settled.some(([first, last]) => first <= row && row <= last);
@@ -63,7 +58,7 @@ export async function unrepeatedIds(
       const recorded = await context.history.lookUp(context.pipeline, ids);
       for (const id of ids) {
         row += 1;
-        if (recorded.get(id)?.spans.includes(own) === false && !isSettled(row)) found.add(id);
+        if (recorded.has(id) && !isSettled(row)) found.add(id);
       }
     }
   } catch (error) {

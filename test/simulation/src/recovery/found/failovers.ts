@@ -1223,4 +1223,12 @@ export const failovers: readonly Found[] = [
     name: 'a rebuild trusted the unread log of a server that no owner had checked',
     scenario: recoveryScenarioOf(952007432),
   },
+  {
+    name: 'new rows took the ids of lost commits that the baseline listed',
+    scenario: recoveryScenarioOf(970005124),
+  },
+  {
+    name: "a standby took another process's repair for a passed check, and a restore undid the repair",
+    scenario: recoveryScenarioOf(970009419),
+  },
 ];

@@ -647,4 +647,8 @@ export const repairs: readonly Found[] = [
     name: 'a start in an expired stretch after a repair took it for a time without a history',
     scenario: recoveryScenarioOf(930006191),
   },
+  {
+    name: 'a repair repeated its first rows after a crash, and the next one left out the later rows',
+    scenario: recoveryScenarioOf(970007864),
+  },
 ];
