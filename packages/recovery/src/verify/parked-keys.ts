@@ -70,6 +70,8 @@ interface ParkedKey {
   readonly front: Set<WaitingLetter>;
   /** All dead letters so far may have moved. */
   mayBeMoved: boolean;
+  /** Its first dead letter is at the very position where the log continues, which a repair orders after its rows. */
+  readonly isAtStart: boolean;
   /** The ids of its dead letters that precede the log. */
   readonly letters: string[];
   /** The number in the plan of the key's last row that the repair will deliver or store. */
@@ -133,11 +135,12 @@ export class ParkedKeys {
       for (const letter of await inTable(context, letters)) omitted.add(letter);
     }
     for (const letter of waiting) {
-      const { key } = letter.event;
+      const { key, position } = letter.event;
       if (isAhead(letter) && !omitted.has(letter)) continue;
       const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
         front: new Set(),
         mayBeMoved: true,
+        isAtStart: isLogPosition(position) && state.compare(position, start) === 0,
         letters: [],
         unsettled: new Map(),
       };
@@ -199,9 +202,15 @@ export class ParkedKeys {
     for (const { id, event } of this.#repeated)
       await deadLetters.reposition?.(pipeline, [id], event.position);
     // A dead letter whose row is gone is older than the table's rows.
-    for (const { front, letters, parkedAt: row } of this.#keys.values())
-      if (row !== undefined && (await inTable(this.#context, [...front])).length > 0)
-        await deadLetters.reposition?.(pipeline, letters, repairPosition({ ...plan, row }));
+    for (const { front, letters, parkedAt, isAtStart } of this.#keys.values()) {
+      const follows = parkedAt !== undefined && (await inTable(this.#context, [...front])).length > 0;
+      if (follows || isAtStart)
+        await deadLetters.reposition?.(
+          pipeline,
+          letters,
+          repairPosition({ ...plan, row: follows ? parkedAt : 0 }),
+        );
+    }
   }
 
   /**

@@ -750,4 +750,8 @@ export const parkedKeys: readonly Found[] = [
     name: 'a corrected row moved to its key ahead of an older event that waited to be stored',
     scenario: { ...recoveryScenarioOf(921024331), seed: 212 },
   },
+  {
+    name: "a repair's rows overtook a dead letter at the very position of the offset",
+    scenario: recoveryScenarioOf(971011075),
+  },
 ];
