@@ -180,7 +180,11 @@ function mayHaveUsedKey({ filtered, key }: Pick<RecordedEntry, 'filtered' | 'key
  */
 export function isOtherThanForgotten(records: Records, event: OutboxEvent, insert: Insert): boolean {
   const [{ stream, notes }, { position }, spans] = [records, event, records.spans()];
-  const isComparable = insert.stamp !== undefined || (insert.checksum !== null && !isUndeliverable(event));
+  // What is remembered of an undeliverable row has neither its content nor its type.
+  const isComparable =
+    insert.checksum === UNDELIVERABLE_CHECKSUM && insert.content === undefined && isFromTable(insert)
+      ? (insert.stamp?.keyChecksum ?? 0) !== 0
+      : insert.stamp !== undefined || (insert.checksum !== null && !isUndeliverable(event));
   if (isComparable || !isLogPosition(position)) return false;
   const compare: Compare = (a, b) => stream.compare(a, b);
   const here = spans.filter(({ identity }) => isSameServer(identity, stream.identity));

@@ -254,7 +254,10 @@ export class ReuseCheck implements IdCheck {
     if (inserts.length === 0 && suspect.wasRead && isChecked !== undefined) inserts.push(insertBefore(0));
     const last = inserts.at(-1);
     if (last === undefined) return own;
-    const possible = inserts.filter((one) => !isOtherThanForgotten(this.#parts, event, one));
+    // A replay has taken the first event with this id for the forgotten one.
+    const isTaken = (one: Insert): boolean =>
+      isChecked !== undefined && suspect.wasRead && one.checksum === null;
+    const possible = inserts.filter((one) => !isTaken(one) && !isOtherThanForgotten(this.#parts, event, one));
     const same = sameInsert(possible, event, this.#rules, suspect.wasRead);
     if (same !== undefined)
       return isSameRecord(same.transaction, own.transaction) ? same : { ...own, reuse: same.reuse };

@@ -299,4 +299,24 @@ export const reusedIds: readonly Found[] = [
     name: 'a failover brought back an unrecorded row whose id a dead letter has',
     scenario: recoveryScenarioOf(953024431),
   },
+  {
+    name: 'a replay took two events with one id for the same forgotten one',
+    scenario: recoveryScenarioOf(971014053),
+  },
+  {
+    name: 'a new row passed for the expired record of an undeliverable one',
+    scenario: recoveryScenarioOf(971008076),
+  },
+  {
+    name: 'a replay took an event from before the history for an expired one without a key',
+    scenario: recoveryScenarioOf(971008510),
+  },
+  {
+    name: 'a replay meets a reused id before the first start with a history',
+    scenario: recoveryScenarioOf(971008584),
+  },
+  {
+    name: 'a shifted log repeats an event that was pruned and forgotten',
+    scenario: recoveryScenarioOf(971003487),
+  },
 ];
