@@ -154,7 +154,10 @@ export class Client {
   }
 
   #noteKey(row: Row, event: OutboxEvent, ctx: HandlerContext, restores: number): void {
-    const knowsHistory = this.#recordsHistory && restores === this.#world.storeRestores;
+    const { wasHistoryOff, store, storeRestores } = this.#world;
+    // A replay has no history until an owner has begun one.
+    const isEarly = ctx.replay && wasHistoryOff && store.history.spans(PIPELINE).length === 0;
+    const knowsHistory = this.#recordsHistory && restores === storeRestores && !isEarly;
     this.#world.keys.given(row, event, ctx, knowsHistory ? (ctx.sessionId ?? '') : null);
   }
 

@@ -115,6 +115,10 @@ export class IdempotencyKeys {
     const isFarBelow = ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#mayLackRecords;
     this.#hasStopped = this.#knowsOfReuse = true;
     if (exempt('unrecordedId', isFarBelow)) return;
+    // Nothing is left by which a new server's log could be checked for a forgotten event.
+    const isShifted = this.#world.scenario.faults.some(({ kind }) => kind === 'shift positions');
+    if (exempt('vagueRecord', isShifted && ofId.length === 1 && ofId.every((row) => this.#isForgotten(row))))
+      return;
     if (ofId.length < 2 || ofId.every(isSettledOn))
       if (!exempt('unacceptedReformat', this.#world.wereTextsRestored || this.#world.hasUnaccepted))
         oracle.broken('a redelivery stops the pipeline', message);

@@ -79,6 +79,12 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     !exempt('outdatedAnswer', world.storeRestores !== storeRestores) &&
     !exempt('unacceptedReformat', world.wereTextsRestored) &&
     !exempt(
+      'changedErasedRow',
+      world.rows
+        .slice(0, world.reformattedBelow)
+        .some((row) => row.fate === 'poison' && world.isInTable(row) && world.erasures.isMarked(row)),
+    ) &&
+    !exempt(
       'erasedWithoutHistory',
       !world.hasHistory && world.rows.some((row) => row.fate === 'poison' && world.erasures.isMarked(row)),
     )

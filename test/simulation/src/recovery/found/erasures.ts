@@ -140,4 +140,8 @@ export const erasures: readonly Found[] = [
     name: 'a failover lost the shared marks while an erasure waited',
     scenario: recoveryScenarioOf(952003867),
   },
+  {
+    name: 'an erased row that is left in the table is reformatted, and fails a replay',
+    scenario: recoveryScenarioOf(971000886),
+  },
 ];
