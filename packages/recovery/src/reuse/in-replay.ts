@@ -19,6 +19,7 @@ import {
 import type { LogDoubts } from '../coverage/log-doubts.js';
 import { entryOfStored } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
+import { openUpTo } from '../history/open-log.js';
 import { SeenIds } from '../history/seen-ids.js';
 import { beforeExpiry, hasFinished, logSpans } from '../history/spans.js';
 import { eventsUntil } from '../repair/unread-ids.js';
@@ -121,7 +122,11 @@ async function* unreadBefore(
   async function* read(
     request: Pick<LogReaderRequest, 'from' | 'isOffset' | 'passesDrops'>,
   ): AsyncGenerator<readonly OutboxEvent[]> {
-    await using reader = await source.reader({ pipeline, signal, log, ...request });
+    await using reader = await openUpTo(
+      source,
+      { pipeline, signal, log, ...request },
+      { identity: stream.identity, watermark: start },
+    );
     for await (const events of eventsUntil(reader, start, signal))
       yield events.filter(({ position }) => reader.compare(position, start) <= 0);
   }

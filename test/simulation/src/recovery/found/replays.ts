@@ -1110,4 +1110,8 @@ export const replays: readonly Found[] = [
     name: 'in an idle log, a replay from the table took the rows of the last gap for the oldest',
     scenario: recoveryScenarioOf(961003233),
   },
+  {
+    name: 'after a move, a replay waited in the new log for a position of the old one',
+    scenario: recoveryScenarioOf(972022647),
+  },
 ];
