@@ -70,8 +70,8 @@ interface ParkedKey {
   readonly front: Set<WaitingLetter>;
   /** All dead letters so far may have moved. */
   mayBeMoved: boolean;
-  /** Its first dead letter is at the very position where the log continues, which a repair orders after its rows. */
-  readonly isAtStart: boolean;
+  /** Its first dead letter has not moved, and is at the very position where the log continues, which a repair orders after its rows. */
+  isAtStart: boolean;
   /** The ids of its dead letters that precede the log. */
   readonly letters: string[];
   /** The number in the plan of the key's last row that the repair will deliver or store. */
@@ -140,12 +140,14 @@ export class ParkedKeys {
       const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
         front: new Set(),
         mayBeMoved: true,
-        isAtStart: isLogPosition(position) && state.compare(position, start) === 0,
+        isAtStart: false,
         letters: [],
         unsettled: new Map(),
       };
       if (parkedKey.mayBeMoved) parkedKey.front.add(letter);
       parkedKey.mayBeMoved &&= letter.reason === 'overflow' && (await mayHaveMoved(context, letter));
+      if (parkedKey.letters.length === 0 && !parkedKey.mayBeMoved)
+        parkedKey.isAtStart = isLogPosition(position) && state.compare(position, start) === 0;
       parkedKey.letters.push(letter.id);
       if (omitted.has(letter)) parkedKey.parkedAt = 0;
       parked.#keys.set(key, parkedKey);
