@@ -26,7 +26,7 @@ import type { GapNote, HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
 import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans, reachesLog } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
-import { GAP, INSERTS, REUSED_UP_TO, type Insert } from '../ledger/records.js';
+import { GAP, INSERTS, REUSE, REUSED_UP_TO, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
 import { insertBefore, insertOf, isFromTable, isSameRecord, nameOf, timeOf } from './inserts.js';
 
@@ -153,7 +153,8 @@ export async function earlierInserts(
  * repeat under a new key is safer than a dropped event.
  */
 function hasNewKeys({ notes }: Records, { table }: OutboxEvent): boolean {
-  return notes.all.get(REUSED_UP_TO)?.some(([name]) => name === table) === true;
+  const isAnswered = notes.all.each(REUSE).some(([, one]) => one.table === table && one.answer?.is === 'new');
+  return isAnswered || notes.all.get(REUSED_UP_TO)?.some(([name]) => name === table) === true;
 }
 
 /** An undeliverable row is recorded without its content. It may have had no key either, and its type expires with the entry. */
