@@ -104,7 +104,7 @@ function replayAll(world: World, option: ReplayCommand['option']): Promise<Outco
 
 /** @param mayLackEvents excuses a refusal or an incomplete result, and no other failure */
 function judge(
-  { oracle, wasWarnedOfOrder, wereTextsRestored }: World,
+  { oracle, erasures, wasWarnedOfOrder, wereTextsRestored }: World,
   rule: string,
   outcome: Outcome<ReplaySummary>,
   mayLackEvents: () => boolean,
@@ -115,6 +115,7 @@ function judge(
   // A skipped dead letter keeps the text that its row had while it was reformatted, so the row no longer passes for it.
   const hasFailed = outcome.kind === 'failed' && outcome.code === 'REPLAY_FAILED';
   if (exempt('unacceptedReformat', hasFailed && wereTextsRestored)) return;
+  if (exempt('changedErasedRow', hasFailed && erasures.hasChangedPoison)) return;
   if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && isExcused()))
     oracle.broken(rule, `${outcome.code}: ${outcome.message}`);
   if (outcome.kind === 'done' && !outcome.value.complete && !isExcused())

@@ -107,6 +107,13 @@ export class Erasures {
     return this.#marked.has(row) && !allowFor('undoneErasure', this.#undone.has(row));
   }
 
+  /** A row that fails every handler was erased, left in the table and reformatted, so that it counts as new. */
+  get hasChangedPoison(): boolean {
+    return this.#leftInTable
+      .values()
+      .some(({ fate, n }) => fate === 'poison' && n < this.#world.reformattedBelow);
+  }
+
   /** The absence of its row then shows no deletions. */
   mayHaveMarked({ id, key }: HistoryEntry): boolean {
     return [...this.#givenUp].some((row) => row.id === id && (row.key === key || row.fate === 'keyless'));

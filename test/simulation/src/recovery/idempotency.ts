@@ -119,6 +119,8 @@ export class IdempotencyKeys {
     const isShifted = this.#world.scenario.faults.some(({ kind }) => kind === 'shift positions');
     if (exempt('vagueRecord', isShifted && ofId.length === 1 && ofId.every((row) => this.#isForgotten(row))))
       return;
+    const mayBeListed = ofId.length === 1 && ofId.every((row) => this.#mayBeListedEarly(row));
+    if (exempt('unnoticedRestore', mayBeListed)) return;
     if (ofId.length < 2 || ofId.every(isSettledOn))
       if (!exempt('unacceptedReformat', this.#world.wereTextsRestored || this.#world.hasUnaccepted))
         oracle.broken('a redelivery stops the pipeline', message);
@@ -132,10 +134,14 @@ export class IdempotencyKeys {
         world.wereTakenForNew || row.n < world.reformattedBelow || world.wasRecordedReformatted(row),
       ) ||
       exempt('undeletedRow', world.mayBeForgotten(row)) ||
-      // An expiry that a restore overtakes lists ids of which the history then has no record.
-      exempt('unnoticedRestore', world.storeRestores > 0 && world.mayHaveExpired(row)) ||
+      exempt('unnoticedRestore', this.#mayBeListedEarly(row)) ||
       exempt('vagueRecord', this.#hasVagueRecord(row))
     );
+  }
+
+  /** An expiry that a restore overtakes lists ids of which the history then has no record. */
+  #mayBeListedEarly(row: Row): boolean {
+    return this.#world.storeRestores > 0 && this.#world.mayHaveExpired(row);
   }
 
   /** Ids have come again, or seemed to, and the row was recorded without its key, or has been forgotten. */

@@ -78,12 +78,7 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     !mayFail &&
     !exempt('outdatedAnswer', world.storeRestores !== storeRestores) &&
     !exempt('unacceptedReformat', world.wereTextsRestored) &&
-    !exempt(
-      'changedErasedRow',
-      world.rows
-        .slice(0, world.reformattedBelow)
-        .some((row) => row.fate === 'poison' && world.isInTable(row) && world.erasures.isMarked(row)),
-    ) &&
+    !exempt('changedErasedRow', world.erasures.hasChangedPoison) &&
     !exempt(
       'erasedWithoutHistory',
       !world.hasHistory && world.rows.some((row) => row.fate === 'poison' && world.erasures.isMarked(row)),

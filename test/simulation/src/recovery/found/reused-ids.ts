@@ -319,4 +319,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a shifted log repeats an event that was pruned and forgotten',
     scenario: recoveryScenarioOf(971003487),
   },
+  {
+    name: 'a failover comes between an expiry and its list of ids',
+    scenario: recoveryScenarioOf(972020546),
+  },
 ];
