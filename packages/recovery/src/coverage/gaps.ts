@@ -1,7 +1,7 @@
 import type { Position } from '@strandline/core';
 import { decodeProgress, repairOf } from '@strandline/delivery';
 import { gapName, type Doubt, type GapNote } from '../history/notes.js';
-import { hasExpired, planOf, reachesLog } from '../history/spans.js';
+import { beforeExpiry, hasExpired, planOf, reachesLog } from '../history/spans.js';
 import type { Step } from '../history/sequence.js';
 import type { Timeline } from '../history/timeline.js';
 import type { BaselineList } from '../repair/baseline.js';
@@ -44,7 +44,8 @@ export function stateOf(timeline: Timeline, step: Step, among: readonly Step[] =
   const isRepair = planOf(span) !== null;
   // Version 0.2.0 noted nothing. Without payloads, a replay finds out by itself if the outbox deletes its rows.
   const noted = note?.state ?? (isRepair && !timeline.request.history.payloads ? 'compared' : 'open');
-  if (noted === 'unrecorded') return noted;
+  // An owner without a history may have delivered the first rows of the repair.
+  if (noted === 'unrecorded' || (repairOf(beforeExpiry(span).after)?.row ?? 0) > 0) return 'unrecorded';
   const finished = among.filter((other) => other.isTable && reachesLog(other.span));
   const atEnd = finished.filter(
     (other) => other.span.id >= span.id && other.generation === step.generation && other.start === step.start,

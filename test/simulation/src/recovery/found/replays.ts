@@ -1114,4 +1114,8 @@ export const replays: readonly Found[] = [
     name: 'after a move, a replay waited in the new log for a position of the old one',
     scenario: recoveryScenarioOf(972022647),
   },
+  {
+    name: 'a rebuild took the unrecorded first rows of a repair for the oldest',
+    scenario: recoveryScenarioOf(973006408),
+  },
 ];
