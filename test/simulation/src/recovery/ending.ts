@@ -115,7 +115,7 @@ function judge(
   // A skipped dead letter keeps the text that its row had while it was reformatted, so the row no longer passes for it.
   const hasFailed = outcome.kind === 'failed' && outcome.code === 'REPLAY_FAILED';
   if (exempt('unacceptedReformat', hasFailed && wereTextsRestored)) return;
-  if (exempt('changedErasedRow', hasFailed && erasures.hasChangedPoison)) return;
+  if (exempt('changedErasedRow', outcome.kind === 'failed' && erasures.changed.length > 0)) return;
   if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && isExcused()))
     oracle.broken(rule, `${outcome.code}: ${outcome.message}`);
   if (outcome.kind === 'done' && !outcome.value.complete && !isExcused())

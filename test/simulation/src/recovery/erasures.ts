@@ -107,11 +107,9 @@ export class Erasures {
     return this.#marked.has(row) && !allowFor('undoneErasure', this.#undone.has(row));
   }
 
-  /** A row that fails every handler was erased, left in the table and reformatted, so that it counts as new. */
-  get hasChangedPoison(): boolean {
-    return this.#leftInTable
-      .values()
-      .some(({ fate, n }) => fate === 'poison' && n < this.#world.reformattedBelow);
+  /** The erased rows that were left in the table and reformatted, so that they count as new. */
+  get changed(): readonly Row[] {
+    return [...this.#leftInTable].filter(({ n }) => n < this.#world.reformattedBelow);
   }
 
   /** The absence of its row then shows no deletions. */

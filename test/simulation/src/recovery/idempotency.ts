@@ -84,7 +84,10 @@ export class IdempotencyKeys {
           !isByOldProcess &&
           !this.#isRecordedAfter(other, event) &&
           (isStored || other.sessions.has(session));
-        if (!exempt('unrecordedInsert', !isKnown))
+        // The other row is of a gap, and has passed for the correction of this one.
+        const isOfGap =
+          other.row.n > row.n && other.entries.values().every((name) => name.startsWith(`${row.id} 0 `));
+        if (!exempt('unrecordedInsert', !isKnown || (isOfGap && row.wasReadKeyless === true)))
           oracle.broken('two inserts have one idempotency key', `${nameOf(other.row)} and ${nameOf(row)}`);
       }
       use = { row, entries: new Set(), sessions: new Set(), isChecked: false };

@@ -78,7 +78,10 @@ export async function replay(world: World, command: ReplayCommand): Promise<Outc
     !mayFail &&
     !exempt('outdatedAnswer', world.storeRestores !== storeRestores) &&
     !exempt('unacceptedReformat', world.wereTextsRestored) &&
-    !exempt('changedErasedRow', world.erasures.hasChangedPoison) &&
+    !exempt(
+      'changedErasedRow',
+      world.erasures.changed.some(({ fate }) => fate === 'poison'),
+    ) &&
     !exempt(
       'erasedWithoutHistory',
       !world.hasHistory && world.rows.some((row) => row.fate === 'poison' && world.erasures.isMarked(row)),

@@ -144,4 +144,8 @@ export const erasures: readonly Found[] = [
     name: 'an erased row that is left in the table is reformatted, and fails a replay',
     scenario: recoveryScenarioOf(971000886),
   },
+  {
+    name: 'an erased row that was reformatted is deleted during a replay',
+    scenario: recoveryScenarioOf(973018940),
+  },
 ];

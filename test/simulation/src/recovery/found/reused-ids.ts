@@ -323,4 +323,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a failover comes between an expiry and its list of ids',
     scenario: recoveryScenarioOf(972020546),
   },
+  {
+    name: "a row of a gap passes for the correction of a lost commit's dead letter",
+    scenario: recoveryScenarioOf(973012014),
+  },
 ];
