@@ -124,7 +124,12 @@ export class OffsetClaim {
     // Before the first checkpoint, the seed would replace a lost offset, and it lacks the plan of a first start.
     const losesPlan = current.offset === null && repairOf(loaded.offset?.watermark) !== null;
     // The checkpoint may be of another timeline than the offset that the source has checked, even at the same position.
-    if (losesPlan || (current.behind === 'offset store' && loaded.saved !== null && loaded.behind === null))
+    const wasRestored = (current.saved?.epoch ?? Infinity) < (loaded.saved?.epoch ?? 0);
+    if (
+      losesPlan ||
+      wasRestored ||
+      (current.behind === 'offset store' && loaded.saved !== null && loaded.behind === null)
+    )
       throw new OwnershipLostError('The offset store lost the offset while this process was starting.');
     // A lost offset comes back as it was just read, or as the checkpoint. The source's seed lacks an unfinished repair.
     const stored = current.saved ?? current.offset;

@@ -1231,4 +1231,8 @@ export const failovers: readonly Found[] = [
     name: "a standby took another process's repair for a passed check, and a restore undid the repair",
     scenario: recoveryScenarioOf(970009419),
   },
+  {
+    name: 'an offset of the lost timeline came back between the load and the claim of a repair',
+    scenario: recoveryScenarioOf(974003898),
+  },
 ];
