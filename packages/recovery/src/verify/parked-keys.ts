@@ -76,6 +76,8 @@ interface ParkedKey {
   readonly letters: string[];
   /** The number in the plan of the key's last row that the repair will deliver or store. */
   lastRow?: number;
+  /** The place of its last planned row that is a dead letter already. A move back may have stored that one behind newer ones. */
+  lastPlace?: number;
   /** By id, the numbers of the key's planned rows that were read but never settled, and are not dead letters. */
   readonly unsettled: Map<string, number>;
   /** If planned rows precede the key's dead letters: the number of the row from which the key counts as parked. */
@@ -178,7 +180,8 @@ export class ParkedKeys {
       if (parked === undefined) continue;
       if (letter !== undefined) parkAfter(parked, letter, parked.lastRow);
       const followsStoredRow = (parked.lastRow ?? -1) >= (parked.parkedAt ?? 0);
-      if (letter !== undefined && !followsStoredRow) {
+      if (letter !== undefined && !followsStoredRow && letter.place > (parked.lastPlace ?? -Infinity)) {
+        parked.lastPlace = letter.place;
         this.#stored.push(this.#rows);
         continue;
       }

@@ -63,6 +63,7 @@ export interface Facts {
   /** It has the id of a row whose content is not recorded. A repair then leaves it out, and must not claim success. */
   isDisguised(row: Row): boolean;
   readonly hasNeighbour: boolean;
+  readonly wasWarnedOfOrder: boolean;
   readonly wasWarnedOfReuse: boolean;
   /** A pruner without a history knows of a move only by the offset store, which has lost something. */
   readonly mayHaveForgottenMove: boolean;
@@ -149,6 +150,9 @@ export class Oracle {
       if (!isWaiting && this.excuses.has(earlier)) continue;
       // Without a history, nothing refuses a move back to before a repair.
       if (exempt('beforeHistory', this.excuses.has(earlier) && row.n < this.unrecordedBelow)) continue;
+      // A move back has stored the skipped row behind newer dead letters, and the repair repeats those.
+      if (exempt('confirmedRepair', this.excuses.get(earlier) === 'passed' && this.#facts.wasWarnedOfOrder))
+        continue;
       if (exempt('keylessRow', !isOrdered(earlier))) continue;
       if (exempt('unnoticedRestore', missedRestore)) continue;
       const detail = `${nameOf(row)} is handled without ${nameOf(earlier)}`;

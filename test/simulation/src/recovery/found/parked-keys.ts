@@ -754,4 +754,8 @@ export const parkedKeys: readonly Found[] = [
     name: "a repair's rows overtook a dead letter at the very position of the offset",
     scenario: recoveryScenarioOf(971011075),
   },
+  {
+    name: 'the log is lost while a move back stores a skipped row behind newer dead letters',
+    scenario: recoveryScenarioOf(974001110),
+  },
 ];
