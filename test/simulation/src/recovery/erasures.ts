@@ -114,7 +114,9 @@ export class Erasures {
 
   /** The absence of its row then shows no deletions. */
   mayHaveMarked({ id, key }: HistoryEntry): boolean {
-    return [...this.#givenUp].some((row) => row.id === id && (row.key === key || row.fate === 'keyless'));
+    const isOwn = (row: Row): boolean =>
+      row.key === key || row.fate === 'keyless' || key.startsWith('erased:');
+    return [...this.#givenUp].some((row) => row.id === id && isOwn(row));
   }
 
   /** Whether a repair may be refused: a deletion has lost its marks, or no recorded row is left to show that the outbox keeps its rows. */

@@ -493,4 +493,8 @@ export const deletedRows: readonly Found[] = [
     name: 'a restore undid the note of a deletion just before the expiry',
     scenario: recoveryScenarioOf(950008730),
   },
+  {
+    name: 'only erased events are recorded when the rows of a gap are deleted',
+    scenario: recoveryScenarioOf(974009787),
+  },
 ];
