@@ -89,9 +89,10 @@ export async function recordBaseline(
   // The sampled rows are read again, because the mapping may have changed since the set-up. A deleted row stays in the
   // sample, because a new row that takes its id must still be noticed.
   const first = existing.sample.slice(0, SAMPLE).map(({ id }) => id);
-  const now = await fingerprints(outbox, first);
-  const sample = { ...Object.fromEntries(first.map((id) => [id, UNDELIVERABLE_CHECKSUM])), ...now.sample };
-  await listOf(lists, pipeline, existing.list).writeNote({ ...note, ...now, sample });
+  await listOf(lists, pipeline, existing.list).writeNote({
+    ...note,
+    ...(await fingerprints(outbox, first, true)),
+  });
 }
 
 /** The records of a list's first rows. If the ids ever start over, new rows take these first. */
@@ -108,12 +109,20 @@ export function sampleOf({ sample = {}, sampleKeys = {}, takenAt }: BaselineList
   });
 }
 
-async function fingerprints(outbox: OutboxReader, ids: readonly string[]): Promise<Sample> {
-  const [checksums, keys] = [new Map<string, number>(), new Map<string, number>()];
+/** An undeliverable row has no fingerprint, and is left out. */
+async function fingerprints(
+  outbox: OutboxReader,
+  ids: readonly string[],
+  keepsGone = false,
+): Promise<Sample> {
+  const checksums = new Map(keepsGone ? ids.map((id) => [id, UNDELIVERABLE_CHECKSUM]) : []);
+  const keys = new Map<string, number>();
   for await (const [rows] of rowsWithIds(outbox, ids))
     for (const row of rows.filter((one) => one !== null)) {
+      checksums.delete(row.id);
+      if (isUndeliverable(row)) continue;
       checksums.set(row.id, checksumOf(row));
-      if (!isUndeliverable(row)) keys.set(row.id, keyChecksumOf(row.key));
+      keys.set(row.id, keyChecksumOf(row.key));
     }
   return { sample: Object.fromEntries(checksums), sampleKeys: Object.fromEntries(keys) };
 }
