@@ -208,6 +208,12 @@ export const EXEMPTIONS = {
     sentence: 'A failover can bring back a deleted row whose event has expired from the history.',
     neededBy: ['recovery', 'a failover brings back a pruned row that the history has forgotten'],
   },
+  unrecordedRange: {
+    page: 'docs/guides/verify.md',
+    sentence:
+      'The comparison also fails if a crash just before the failover has kept a settled event out of the history.',
+    neededBy: ['recovery', 'a failover follows a crash that has kept a settled event out of the history'],
+  },
   outdatedAnswer: {
     page: 'docs/reference/inherent-limits.md',
     sentence: 'A command answers for the moment at which it read the log and the stores.',

@@ -301,9 +301,16 @@ export class Faults {
   }
 
   #loseLog(lose: () => void): void {
+    this.dropLog(() => {
+      this.#lostLog();
+      lose();
+    });
+  }
+
+  /** A fault loses the log, or a refused repair gives up the one that it has begun. */
+  dropLog(lose: () => void): void {
     const world = this.#world;
     const coming = world.oracle.owed.filter((row) => world.isInLog(row) && world.isComing(row));
-    this.#lostLog();
     lose();
     this.lostOnTheWay.push(...coming.filter((row) => !world.isInLog(row)));
   }

@@ -127,7 +127,10 @@ export class RecoverySource implements Source {
       undoRestart,
       isUnproven,
     } = await this.#connect({
-      undoRestart: () => Promise.resolve(void database.contents.slots.delete(pipeline)),
+      undoRestart: () => {
+        this.#world.faults.dropLog(() => database.contents.slots.delete(pipeline));
+        return Promise.resolve();
+      },
       isUnproven: ({ identity }: OffsetSeed) =>
         Promise.resolve(
           identity['system'] === String(database.system) &&

@@ -160,11 +160,17 @@ export class World implements Facts {
         /The automatic repair was refused|differs from its record|cannot be told from/.test(error.message);
       const omitted = /it omits row (\S+)\./.exec(error.message)?.[1];
       const differing = /row (\S+) differs from its record/.exec(error.message)?.[1];
+      const moved = /row (\S+) is not where it was/.exec(error.message)?.[1];
+      const isUnrecorded = this.effects.some(({ row }) => row.id === moved && !this.isRecorded(row));
       const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
       if (
         !this.faults.needsOperator &&
         !exempt('unacceptedReformat', asks) &&
         !exempt('undeletedRow', isUndeleted) &&
+        !exempt(
+          'unrecordedRange',
+          isUnrecorded && this.scenario.faults.some(({ kind, down }) => kind === 'crash' || down > 0),
+        ) &&
         // The table was truncated during the check. The reuse would have stopped the pipeline anyway.
         !exempt(
           'outdatedAnswer',

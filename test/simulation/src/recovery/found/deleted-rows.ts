@@ -497,4 +497,8 @@ export const deletedRows: readonly Found[] = [
     name: 'only erased events are recorded when the rows of a gap are deleted',
     scenario: recoveryScenarioOf(974009787),
   },
+  {
+    name: 'a refused repair gives up its new slot while verify runs',
+    scenario: recoveryScenarioOf(975000965),
+  },
 ];

@@ -1235,4 +1235,12 @@ export const failovers: readonly Found[] = [
     name: 'an offset of the lost timeline came back between the load and the claim of a repair',
     scenario: recoveryScenarioOf(974003898),
   },
+  {
+    name: "an undeliverable row of the baseline's sample counted as changed",
+    scenario: recoveryScenarioOf(975007366),
+  },
+  {
+    name: 'a failover follows a crash that has kept a settled event out of the history',
+    scenario: recoveryScenarioOf(975003711),
+  },
 ];
