@@ -132,7 +132,7 @@ class PipelineFacade extends LivePipeline implements Pipeline {
           !config.partitioned &&
           (await askSource(config, (opening) => config.source.inspect(opening)))?.isOwned === true,
         checkIdentity: (dryRun) => (dryRun ? identity.checkEnvironment('read') : identity.check()),
-        checkServer: () => replayGaps.checkIfNew(),
+        checkServer: (present) => replayGaps.checkIfNew(present),
       },
     );
   }

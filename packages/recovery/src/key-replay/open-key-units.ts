@@ -25,7 +25,6 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
       `A ${request.mode} of several keys needs the history of a Postgres, MySQL or MariaDB source.`,
       'Take one key at a time with key (--key).',
     );
-  await replay.live.checkServer();
   // A rebuild through a named handler stops no live events, but its holds still show which keys are half rebuilt.
   const lock = replay.holdOf === null ? null : new NameLock(replay);
   await lock?.free();
@@ -39,6 +38,7 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     await pin.take(signal);
     const opening = { pipeline: config.name, signal, log };
     const state = await config.source.inspect(opening);
+    await replay.live.checkServer(state.identity);
     const timeline = await Timeline.read({ ...config, history, opening }, state);
     if (timeline.steps.length === 0)
       throw timeline.offset === null ? neverRan(config.name) : inSnapshotError();

@@ -14,11 +14,16 @@ import {
   type Logger,
   type LogRecovery,
   type Offset,
+  type OperationCheckpoints,
+  compareIdentities,
+  type SourceIdentity,
 } from '@strandline/core';
 import {
   decodeProgress,
   errorFields,
   inLog,
+  checkpointsOf,
+  storedAs,
   loadProgress,
   PipelineError,
   problemOf,
@@ -134,10 +139,27 @@ export class OnGap {
     if (subject === (await this.#subjectOf(await loadProgress(this.#config)))) this.#checked = subject;
   }
 
-  /** For a command, which can come before any owner has checked a new server. */
-  async checkIfNew(): Promise<void> {
-    if (listsOf(this.#config) !== undefined && (await this.mustCheck(await loadProgress(this.#config))))
-      await this.check(false);
+  /**
+   * For a command, which can come before any owner has checked a new server.
+   *
+   * @param present the server's identity, which usually saves the logins of asking the source
+   */
+  async checkIfNew(present?: SourceIdentity): Promise<void> {
+    if (listsOf(this.#config) === undefined || (present && (await this.#hasRunOn(present)))) return;
+    if (await this.mustCheck(await loadProgress(this.#config))) await this.check(false);
+  }
+
+  /** Always false on a Galera node, whose log a restart can break. */
+  async #hasRunOn(server: SourceIdentity): Promise<boolean> {
+    const [config, name] = [this.#config, storedAs(this.#config)];
+    const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
+    const saved = [
+      await config.offsets.load(name),
+      (await checkpoints?.load(name, 'any server'))?.checkpoint,
+    ];
+    const isHere = ({ identity }: Pick<Offset, 'identity'>): boolean =>
+      compareIdentities(identity, server, 'log', 'server', 'timeline', 'origin') === 'same';
+    return server['galeraGtids'] === undefined && saved.every((one) => !one || isHere(one));
   }
 
   /** Whether the table shows that the pipeline lacks no row. False if it cannot be compared. */

@@ -1,4 +1,11 @@
-import type { Controls, HeldKey, InstanceReport, Logger, PipelineOffsets } from '@strandline/core';
+import type {
+  Controls,
+  HeldKey,
+  InstanceReport,
+  Logger,
+  PipelineOffsets,
+  SourceIdentity,
+} from '@strandline/core';
 import { editControls, InstanceReporter, NAMED_HANDLERS, type Session } from '@strandline/delivery';
 import { z } from 'zod';
 
@@ -13,7 +20,7 @@ export interface ReplayHost {
   isOwned(): Promise<boolean>;
   checkIdentity(dryRun: boolean): Promise<void>;
   /** Throws if no owner has checked the log of a new server yet, and it fails the check. */
-  checkServer(): Promise<void>;
+  checkServer(present: SourceIdentity): Promise<void>;
 }
 
 /**
