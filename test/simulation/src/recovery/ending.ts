@@ -115,7 +115,10 @@ function judge(
   // A skipped dead letter keeps the text that its row had while it was reformatted, so the row no longer passes for it.
   const hasFailed = outcome.kind === 'failed' && outcome.code === 'REPLAY_FAILED';
   if (exempt('unacceptedReformat', hasFailed && wereTextsRestored)) return;
-  if (exempt('changedErasedRow', outcome.kind === 'failed' && erasures.changed.length > 0)) return;
+  // An erased row that was reformatted is replayed, and can fail or be deleted meanwhile.
+  const isAtRow =
+    hasFailed || (outcome.kind === 'failed' && outcome.message.includes('was deleted just now'));
+  if (exempt('changedErasedRow', isAtRow && erasures.changed.length > 0)) return;
   if (outcome.kind === 'failed' && !(outcome.code === 'REPLAY_INCOMPLETE' && isExcused()))
     oracle.broken(rule, `${outcome.code}: ${outcome.message}`);
   if (outcome.kind === 'done' && !outcome.value.complete && !isExcused())
