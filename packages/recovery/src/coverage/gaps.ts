@@ -127,10 +127,9 @@ export function openGaps(
     // that start. If the log is lost next, no baseline ever hides the gap's rows, and the repair delivers them.
     const isUnscanned = hasGap && state === 'unrecorded' && (note?.at ?? '') > scannedAt;
     // A gap ahead of the watermark needs no repair: the offset was moved back, and the log will fill the gap. If that
-    // log is lost, a gap with an unfinished repair counts again, because the next repair replaces that one.
+    // log is lost, the gap counts again.
     const isAhead = generation === 0 && compare(start, repair?.log ?? watermark) > 0;
-    const isReplaced = hasGap && (note?.state === 'compared' || (planOf(span) !== null && !reachesLog(span)));
-    if (isAhead && !isUnscanned && !isReplaced) continue;
+    if (isAhead && !hasGap) continue;
     // Version 0.2.0 left no note, but recorded the existing rows again after running without a history.
     const wasDelivered = note === undefined && Date.parse(span.since ?? '') <= Date.parse(scannedAt);
     const isRepairing = !hasGap && note !== undefined && note.plan === repair?.plan;

@@ -1118,4 +1118,8 @@ export const replays: readonly Found[] = [
     name: 'a rebuild took the unrecorded first rows of a repair for the oldest',
     scenario: recoveryScenarioOf(973006408),
   },
+  {
+    name: 'the log was lost after a move back to before a gap, and the late repair was not noted',
+    scenario: recoveryScenarioOf(978003333),
+  },
 ];
