@@ -86,7 +86,9 @@ export class RenumberedDeadLetters {
         if (isAhead && !isMoved) letters.#add(letter);
         if (letter.state !== 'waiting') continue;
         const isUnordered = isMoved || precedesLog(position) || isRepairAhead(position, watermark, log);
-        if (isUnordered) raise(letters.#unordered, key, letter.place);
+        // A corrected row moves to the end of its key as an overflow, and newer corrected rows may follow it there.
+        if (isUnordered || (!isAhead && letter.reason === 'overflow'))
+          raise(letters.#unordered, key, letter.place);
         raise(letters.#places, key, isAhead || isUnordered ? -Infinity : letter.place);
       }
     return letters;

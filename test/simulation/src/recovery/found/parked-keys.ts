@@ -758,4 +758,8 @@ export const parkedKeys: readonly Found[] = [
     name: 'the log is lost while a move back stores a skipped row behind newer dead letters',
     scenario: recoveryScenarioOf(974001110),
   },
+  {
+    name: "a move back stored a key's events again, behind a newer corrected row",
+    scenario: recoveryScenarioOf(978002346),
+  },
 ];
