@@ -311,8 +311,11 @@ async function findShifted(
       (wasUndeliverable({ checksum })
         ? event.transaction.id === stored.transaction.id
         : !differs({ checksum }, event));
-    if (isSame && isLogPosition(stored.position) && compare(event.position, stored.position) !== 0)
-      return event.id;
+    // A repair, even one that was interrupted, gives its positions only to events that precede its log.
+    const isElsewhere = isLogPosition(stored.position)
+      ? compare(event.position, stored.position) !== 0
+      : compare(repairOf(stored.position)?.log ?? event.position, event.position) < 0;
+    if (isSame && isElsewhere) return event.id;
   }
   const steps = timeline.steps.filter(({ generation, isTable }) => generation === 0 && !isTable);
   const confirmed = new Set<string>();

@@ -1243,4 +1243,8 @@ export const failovers: readonly Found[] = [
     name: 'a failover follows a crash that has kept a settled event out of the history',
     scenario: recoveryScenarioOf(975003711),
   },
+  {
+    name: "an interrupted repair hid that the dead letters' positions had shifted",
+    scenario: recoveryScenarioOf(978002393),
+  },
 ];
