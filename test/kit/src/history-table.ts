@@ -107,8 +107,9 @@ export class HistoryTable {
   }
 
   expire(segment: HistorySegment, remember: readonly string[], open: number | undefined, now: number): void {
-    const current = this.segments.find(({ id }) => id === segment.id);
-    if (current?.last !== segment.last || current.writtenAt >= this.cutoff(now)) return;
+    const [current] = this.segments;
+    if (current?.id !== segment.id || current.last !== segment.last) return;
+    if (current.writtenAt >= this.cutoff(now)) return;
     const latest = new Map(current.entries.map((entry) => [entry.id, rememberedOf(entry)]));
     for (const id of remember) this.remembered.set(id, latest.get(id) ?? { id, checksum: null });
     this.segments = this.segments.filter(({ id }) => id !== segment.id);

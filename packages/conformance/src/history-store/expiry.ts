@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { keyStampOf, UNDELIVERABLE_CHECKSUM } from '@strandline/core';
+import { keyStampOf, UNDELIVERABLE_CHECKSUM, type HistorySegment } from '@strandline/core';
 import { assertFields, assertOrder } from '../assertions.js';
 import { assertAnswers } from './answers.js';
 import { CONTENT, entry } from './entries.js';
@@ -43,6 +43,20 @@ export function expiryCases(each: Each): void {
     await owner.age();
     await owner.store.expire(owner.fence, segment, []);
     assert.deepEqual((await owner.read(1)).at(-1), entry(2));
+  });
+
+  // A failover of the store can bring back a segment that had expired.
+  each('a segment does not expire before an older one', async (owner) => {
+    const { store, pipeline, fence } = owner;
+    await owner.append(1, [entry(1)]);
+    await owner.append(2, [entry(2)]);
+    await owner.age();
+    let second: HistorySegment | undefined;
+    const skip = (segment: HistorySegment): boolean => Boolean((second = segment));
+    await all(store.read(pipeline, { span: 2, content: false, skip }));
+    assert.ok(second);
+    await store.expire(fence, second, []);
+    assert.deepEqual([await owner.read(1), await owner.read(2)], [[entry(1)], [entry(2)]]);
   });
 
   each('a hold keeps entries and their rows until it is released or lapses', async (owner, backend) => {

@@ -230,7 +230,7 @@ export interface HistoryStore {
   /** The oldest segment that is past the retention, with the ids of its entries. */
   expired(pipeline: string): Promise<ExpiredSegment | null>;
   /**
-   * Deletes a segment and moves the start of its span behind it, unless a hold has come to cover it.
+   * Deletes a segment and moves the start of its span behind it, unless it is not the oldest or a hold has come to cover it.
    *
    * @param remember ids whose rows still exist. Without them, such a row would look as if it had never been read.
    * @param open the span that the owner extends. It stays even when it is empty.

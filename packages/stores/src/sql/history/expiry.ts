@@ -7,7 +7,7 @@ import { idsOf } from './id-marks.js';
 import { RememberedIds } from './remembered-ids.js';
 import { marksIn, rowsOf } from './rows.js';
 import type { Scope } from './scope.js';
-import { findSegments, nextSegment } from './segments.js';
+import { nextSegment } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
 
 /** Only the first segment qualifies, so that a clock that steps back cannot open a hole inside a span. */
@@ -26,9 +26,10 @@ export async function expire(
   open: number | undefined,
 ): Promise<void> {
   const { session, pipeline } = scope;
-  const [current] = await findSegments(scope, 'id = ?', [segment.id]);
-  // A replay may have pinned the history since the segment was found.
-  if (current?.last !== segment.last || current.writtenAt >= (await cutoffOf(scope))) return;
+  const current = await nextSegment(scope, undefined, 0);
+  // Since the segment was found, a failover may have brought back an older one, or a replay may have pinned the history.
+  if (current?.id !== segment.id || current.last !== segment.last) return;
+  if (current.writtenAt >= (await cutoffOf(scope))) return;
   const rows = await rowsOf(scope, current, false);
   const entries = marksIn(rows);
   // The segment's `latest` has statement times, which a commit can follow.

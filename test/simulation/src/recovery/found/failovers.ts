@@ -1247,4 +1247,8 @@ export const failovers: readonly Found[] = [
     name: "an interrupted repair hid that the dead letters' positions had shifted",
     scenario: recoveryScenarioOf(978002393),
   },
+  {
+    name: 'a failover brings back entries while later ones expire',
+    scenario: recoveryScenarioOf(980020316),
+  },
 ];
