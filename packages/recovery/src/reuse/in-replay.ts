@@ -81,14 +81,19 @@ export async function replayCheck(
     saved !== null &&
     decodeProgress(saved).isCommitted &&
     isLogPosition(saved.watermark);
-  const letters = hasRunHere ? [] : await lettersOf(config, seen, opening.signal);
+  const start = stream.offset.watermark;
+  const mayReadPassed = isLogPosition(start) && recorded.some(({ after }) => compare(start, after) < 0);
+  const letters = hasRunHere && !mayReadPassed ? [] : await lettersOf(config, seen, opening.signal);
   const unwritten = (ids: ReadonlySet<string>): HistoryEntry[] => letters.filter(({ id }) => ids.has(id));
   const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten };
   const onChanged = (): void => opening.doubts?.note(CHANGED_ROWS);
   return new ReuseCheck({ ...records, config, seen, isChecked, isPassed, onChanged });
 }
 
-/** Until the pipeline has run after a gap or a failover, a dead letter can be the only record of its id. See `checkLetters`. */
+/**
+ * A dead letter can be the only record of its id: until the pipeline has run after a gap or a failover (see `checkLetters`), and
+ * until the history's next write. The latter matters only for older events, which the pipeline has passed unread.
+ */
 async function lettersOf(
   { name, deadLetters }: PipelineConfig,
   seen: SeenIds,

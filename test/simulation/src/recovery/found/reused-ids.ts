@@ -327,4 +327,8 @@ export const reusedIds: readonly Found[] = [
     name: "a row of a gap passes for the correction of a lost commit's dead letter",
     scenario: recoveryScenarioOf(973012014),
   },
+  {
+    name: 'a replay reads an insert from before the first start, whose id a new dead letter has',
+    scenario: recoveryScenarioOf(980007006),
+  },
 ];
