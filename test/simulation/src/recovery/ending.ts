@@ -62,10 +62,11 @@ async function rebuild(world: World, isVerified: boolean): Promise<void> {
   const rows = [...oracle.owed, ...world.effects.map(({ row }) => row), ...repaired];
   const deleted = (): Row[] => rows.filter((row) => !world.isInTable(row) && !world.erasures.isMarked(row));
   const needed = new Set(store.history.all(PIPELINE).map(({ id }) => id));
-  const lacksPayload = !scenario.setup.payloads && deleted().some(({ id }) => needed.has(id));
   const isUnaccepted = world.wereTextsRestored && !(await acceptsAll(world));
   world.isReplayHandlerFixed = world.faults.wasOffsetSet || oracle.excuses.size > 0;
   const outcome = await replayAll(world, 'none');
+  // An administrator may delete rows while the replay waits, for an erasure that a failover has undone.
+  const lacksPayload = !scenario.setup.payloads && deleted().some(({ id }) => needed.has(id));
   const hasGap = !isVerified || world.wasHistoryOff || lacksPayload;
   const hasExpired = world.rows.some((row) => world.mayHaveExpired(row));
   const needsTable = hasExpired && !hasGap;

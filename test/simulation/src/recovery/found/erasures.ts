@@ -148,4 +148,8 @@ export const erasures: readonly Found[] = [
     name: 'an erased row that was reformatted is deleted during a replay',
     scenario: recoveryScenarioOf(973018940),
   },
+  {
+    name: 'the rows of an undone erasure are deleted during the last replay',
+    scenario: recoveryScenarioOf(980022699),
+  },
 ];
