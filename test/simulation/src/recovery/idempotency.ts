@@ -24,6 +24,8 @@ interface Use {
  * - The pipeline stops only at an id that has had another insert, and never at a row whose key it has settled on.
  */
 export class IdempotencyKeys {
+  /** The pipeline has taken a late commit for a reuse, and the operator has agreed that the ids have started over. */
+  hasMistakenLateId = false;
   readonly #world: World;
   readonly #uses = new Map<string, Use[]>();
   #hasStopped = false;
@@ -117,6 +119,7 @@ export class IdempotencyKeys {
     // A late commit with a very low id cannot be told from a counter that has started over.
     const isFarBelow = ofId.length === 1 && ofId.every((row) => this.#isLate(row)) && this.#mayLackRecords;
     this.#hasStopped = this.#knowsOfReuse = true;
+    this.hasMistakenLateId ||= isFarBelow;
     if (exempt('unrecordedId', isFarBelow)) return;
     // Nothing is left by which a new server's log could be checked for a forgotten event.
     const isShifted = this.#world.scenario.faults.some(({ kind }) => kind === 'shift positions');

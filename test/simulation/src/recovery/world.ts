@@ -168,6 +168,10 @@ export class World implements Facts {
         !exempt('unacceptedReformat', asks) &&
         !exempt('undeletedRow', isUndeleted) &&
         !exempt(
+          'unrecordedId',
+          this.keys.hasMistakenLateId && error.message.includes('cannot be told from'),
+        ) &&
+        !exempt(
           'unrecordedRange',
           isUnrecorded && this.scenario.faults.some(({ kind, down }) => kind === 'crash' || down > 0),
         ) &&

@@ -331,4 +331,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a replay reads an insert from before the first start, whose id a new dead letter has',
     scenario: recoveryScenarioOf(980007006),
   },
+  {
+    name: 'a failover follows the answer that a late id has started over',
+    scenario: recoveryScenarioOf(981011277),
+  },
 ];
