@@ -20,7 +20,7 @@ import type { LogDoubts } from '../coverage/log-doubts.js';
 import { entryOfStored } from '../history/entries.js';
 import { HistoryNotes, listsOf } from '../history/notes.js';
 import { openUpTo } from '../history/open-log.js';
-import { SeenIds } from '../history/seen-ids.js';
+import { hasCheckedLetters, SeenIds } from '../history/seen-ids.js';
 import { beforeExpiry, hasFinished, logSpans } from '../history/spans.js';
 import { eventsUntil } from '../repair/unread-ids.js';
 import { integerOf } from '../support/id-runs.js';
@@ -77,7 +77,7 @@ export async function replayCheck(
   if (saved !== null && !isPassed({ position: stream.offset.watermark }))
     for await (const events of unreadBefore(config, inLog(saved), stream, opening)) noteUnread(events);
   const hasRunHere =
-    ofThisLog.some((span) => span === spans.at(-1)) &&
+    ofThisLog.some((span) => span === spans.at(-1) && hasCheckedLetters(span)) &&
     saved !== null &&
     decodeProgress(saved).isCommitted &&
     isLogPosition(saved.watermark);
@@ -91,7 +91,7 @@ export async function replayCheck(
 }
 
 /**
- * A dead letter can be the only record of its id: until the pipeline has run after a gap or a failover (see `checkLetters`), and
+ * A dead letter can be the only record of its id: until the pipeline has recorded something after a gap or a failover (see `checkLetters`), and
  * until the history's next write. The latter matters only for older events, which the pipeline has passed unread.
  */
 async function lettersOf(

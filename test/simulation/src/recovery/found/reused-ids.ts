@@ -335,4 +335,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a failover follows the answer that a late id has started over',
     scenario: recoveryScenarioOf(981011277),
   },
+  {
+    name: 'a replay reads ahead to an id that the dead letter of a lost commit has',
+    scenario: recoveryScenarioOf(982001318),
+  },
 ];
