@@ -155,7 +155,9 @@ export class IdempotencyKeys {
     const world = this.#world;
     const isExpired = world.scenario.setup.expires && (!world.isRecorded(row) || world.faults.wasOffsetSet);
     const isVague = row.wasReadKeyless === true || (isExpired && (isDamaged(row) || !world.isInTable(row)));
-    return isVague && (world.wasWarnedOfReuse || world.rows.some((one) => world.hasOldId(one)));
+    // A repair takes a row for a new one if it is reformatted while the repair runs.
+    const isSuspected = world.wasWarnedOfReuse || (world.wereTextsRestored && world.faults.hasLostLog);
+    return isVague && (isSuspected || world.rows.some((one) => world.hasOldId(one)));
   }
 
   #isForgotten(row: Row): boolean {

@@ -288,4 +288,8 @@ export const reformatted: readonly Found[] = [
     name: 'a repair reads a reformatted row whose text is restored before it is handled',
     scenario: recoveryScenarioOf(961005483),
   },
+  {
+    name: 'rows are reformatted during a repair, and a keyless record expires',
+    scenario: recoveryScenarioOf(982003594),
+  },
 ];
