@@ -49,9 +49,7 @@ export class SeenIds {
   constructor(spans: readonly HistorySpan[], identity: SourceIdentity) {
     const own = spans.map((span) => HIGHEST.decode(span.identity[HIGHEST_FIELD] ?? ''));
     this.#isComplete = own.every((one) => one?.isComplete === true);
-    const ofSource = [identity, ...spans.map((span) => span.identity)].flatMap(
-      ({ highestIds = '' }) => orNull(json(pairs)).decode(highestIds) ?? [],
-    );
+    const ofSource = [identity, ...spans.map((span) => span.identity)].flatMap(handedOver);
     for (const [table, text] of [...own.toReversed().flatMap((one) => one?.tables ?? []), ...ofSource]) {
       const id = integerOf(text) ?? -Infinity;
       if (id > (this.#saved.get(table) ?? -Infinity)) this.#saved.set(table, id);
@@ -186,6 +184,23 @@ export class ExpiredIds {
       })),
     );
   }
+}
+
+/** By table, the highest id that the source has handed over. */
+function handedOver({ highestIds = '' }: SourceIdentity): readonly (readonly [string, string])[] {
+  return orNull(json(pairs)).decode(highestIds) ?? [];
+}
+
+/** The tables of which an offset with this identity has seen a higher id than the spans have, each with that id. */
+export function idsBeyond(
+  spans: readonly HistorySpan[],
+  identity: SourceIdentity,
+): readonly (readonly [table: string, id: string])[] {
+  const recorded = new SeenIds(spans, {});
+  return handedOver(identity).filter(([table, id]) => {
+    const highest = recorded.floor(table);
+    return highest === Infinity || (integerOf(id) ?? -Infinity) > highest;
+  });
 }
 
 /** Whether the span's last writer had looked at the ids of the dead letters, which 0.7.0 does not. */

@@ -37,6 +37,7 @@ import { CHANGED_IDS, gapDoubts, risksOf, unsureRows, type Findings } from './fi
 import { NoShortcut, readSetting } from './horizon.js';
 import { IdTypes } from './id-types.js';
 import { LateRows } from './late-rows.js';
+import { lostIdsDoubt } from './lost-ids.js';
 import { recordOfLetter, waitingLetters } from './parked-keys.js';
 import { RecentRows, requireUnchanged } from './recent-rows.js';
 import { readAfter, readRemainingLog, type RemainingLog } from './remaining-log.js';
@@ -371,6 +372,7 @@ export class Comparison {
       hasMessages: hasGap && databaseOf(context.config.source)?.settings().hasMessages === true,
       changed,
       hasGoneBack: isUnusable && log.offset.behind === 'SQL store',
+      lostIds: isUnusable ? await lostIdsDoubt(context, log.offset) : null,
       savedFrom: isUnusable ? otherAddress(context.config, log.offset.saved) : null,
       hidden,
       check: this.#check,

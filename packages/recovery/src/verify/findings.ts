@@ -42,6 +42,8 @@ export interface Findings {
   readonly changed: number;
   /** The log does not continue the offset, and the SQL store has gone back in time, with the history. */
   readonly hasGoneBack: boolean;
+  /** Why new rows may have the idempotency keys of lost events, although no record shows that. */
+  readonly lostIds: Doubt | null;
   /** The address from which the offset was last saved, if the log does not continue it and the config has another. */
   readonly savedFrom: string | null;
   /** Why whole tables may be missing from the scan. */
@@ -86,8 +88,9 @@ export function gapDoubts({
   isRetyped,
   hasRowsWithoutId,
   hasMessages,
+  lostIds,
 }: Findings): readonly Doubt[] {
-  const doubts: Doubt[] = [];
+  const doubts: Doubt[] = lostIds === null ? [] : [lostIds];
   const deletes = check !== null && (check.counts.deleted > 0 || check.mayHaveAgedOut);
   const keepsNone = check?.counts.kept === 0 && (looksEmptied || check.reused.size > 0);
   if (!isRetyped && (deletes || keepsNone)) {
@@ -143,6 +146,7 @@ export function risksOf(
     abandonsStart,
     check,
     hasGoneBack,
+    lostIds,
     savedFrom,
   }: Findings,
   missing: number,
@@ -155,7 +159,8 @@ export function risksOf(
     savedFrom !== null &&
       `It takes the offset from another server (${savedFrom}). If that one is the primary now, do not repair here, but correct the URL.`,
     hasGoneBack &&
-      'A failover or restore has lost commits, so it may deliver rows that were delivered before. New rows may also have the ids of lost events, which verify cannot always see. If the application has written since, first see docs/guides/verify.md#reused-ids.',
+      'A failover or restore has lost commits, so it may deliver rows that were delivered before.',
+    lostIds !== null && `It may deliver new rows under used idempotency keys. ${lostIds.problem}`,
     abandonsStart &&
       'It gives up the rest of the startFrom history, and with it the commit order and the events whose rows are gone. To keep both, clear the projection and start the pipeline under a new name instead.',
     hidden !== null && (gap !== null || missing > 0) && `It may leave out whole tables. ${hidden}`,

@@ -30,6 +30,7 @@ const NOTHING: Findings = {
   early: null,
   changed: 0,
   hasGoneBack: false,
+  lostIds: null,
   savedFrom: null,
   hidden: null,
 };
