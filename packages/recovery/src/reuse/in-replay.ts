@@ -13,6 +13,7 @@ import {
   decodeProgress,
   inLog,
   isLogPosition,
+  loadProgress,
   type Compare,
   type PipelineConfig,
 } from '@strandline/delivery';
@@ -74,8 +75,12 @@ export async function replayCheck(
     }
   };
   stream.slice.onOthers = noteUnread;
-  if (saved !== null && !isPassed({ position: stream.offset.watermark }))
-    for await (const events of unreadBefore(config, inLog(saved), stream, opening)) noteUnread(events);
+  if (!isPassed({ position: stream.offset.watermark })) {
+    // If the offset store is lost, the pipeline resumes at its checkpoint.
+    const from = saved ?? (await loadProgress(config)).offset;
+    if (from !== null)
+      for await (const events of unreadBefore(config, inLog(from), stream, opening)) noteUnread(events);
+  }
   const hasRunHere =
     ofThisLog.some((span) => span === spans.at(-1) && hasCheckedLetters(span)) &&
     saved !== null &&

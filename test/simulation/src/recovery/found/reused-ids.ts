@@ -339,4 +339,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a replay reads ahead to an id that the dead letter of a lost commit has',
     scenario: recoveryScenarioOf(982001318),
   },
+  {
+    name: 'a replay reads ahead of the checkpoint while the offset store is lost',
+    scenario: recoveryScenarioOf(983001653),
+  },
 ];
