@@ -256,8 +256,10 @@ export class Faults {
       this.#lostHandled = discarded.find(
         (row) => isRecorded(row) && world.effects.some((effect) => effect.row === row),
       );
-      const wereHandedOver =
-        oracle.discarded(discarded) || discarded.some((row) => world.letterOf(row) === 'repaired');
+      const isOfRepair = (row: Row): boolean =>
+        world.letterOf(row) === 'repaired' ||
+        (world.letterOf(row) === 'skipped' && ofTable.some(({ id }) => id === row.id));
+      const wereHandedOver = oracle.discarded(discarded) || discarded.some(isOfRepair);
       for (const row of discarded) world.discarded.add(row);
       for (const row of discarded) if (world.letterOf(row) === 'repaired') this.lostFromRepair.add(row);
       restoreStore?.();

@@ -162,7 +162,9 @@ export class World implements Facts {
       const differing = /row (\S+) differs from its record/.exec(error.message)?.[1];
       const moved = /row (\S+) is not where it was/.exec(error.message)?.[1];
       const isUnrecorded = this.effects.some(({ row }) => row.id === moved && !this.isRecorded(row));
-      const isUndeleted = this.rows.some((row) => row.id === omitted && this.mayBeForgotten(row));
+      const isUndeleted = [...this.faults.undeleted].some(
+        (row) => row.id === omitted && (this.mayBeForgotten(row) || row.n < this.oracle.unrecordedBelow),
+      );
       if (
         !this.faults.needsOperator &&
         !exempt('unacceptedReformat', asks) &&

@@ -1251,4 +1251,8 @@ export const failovers: readonly Found[] = [
     name: 'a failover brings back entries while later ones expire',
     scenario: recoveryScenarioOf(980020316),
   },
+  {
+    name: 'a failover loses a row that a repair has read and skipped',
+    scenario: recoveryScenarioOf(983007976),
+  },
 ];

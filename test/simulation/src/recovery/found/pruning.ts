@@ -1,3 +1,4 @@
+import { recoveryScenarioOf } from '../scenario.js';
 import { commit, scenario, type Found } from './notation.js';
 
 /** Pruning. */
@@ -120,5 +121,9 @@ export const pruning: readonly Found[] = [
         ],
       },
     ),
+  },
+  {
+    name: 'a failover brings back rows that were pruned before the history began',
+    scenario: recoveryScenarioOf(983012622),
   },
 ];
