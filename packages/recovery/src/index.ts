@@ -50,6 +50,7 @@ export { setRemedy } from './support/add-to-problem.js';
 export { HORIZON_SCHEDULE } from './verify/horizon-keeper.js';
 export { ORDER_EVIDENCE } from './coverage/row-order.js';
 export { horizonOutlook, type HorizonOutlook } from './verify/horizon-outlook.js';
+export { noteLeftIds } from './verify/lost-ids.js';
 export { isComparable, NO_COMPARISON, OnGap } from './verify/on-gap.js';
 export { planEmptyRepair, planRepair, type PlannedRepair, type PlanRequest } from './verify/plan-repair.js';
 export { answerReuses, openReuses } from './reuse/stops.js';

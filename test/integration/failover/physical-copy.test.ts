@@ -259,9 +259,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 300
     const repair = await live.ask(...commandAfter('this server has replaced', stale), '--yes');
     // The new row has the id of an event that the other server has handled, and this one has no record of that.
     expect(repair.code, repair.stdout + repair.stderr).toBe(5);
-    expect(repair.stdout + repair.stderr).toMatch(
-      /under used idempotency keys\. Ids were handed over up to \d+ in/,
-    );
+    expect(repair.stdout + repair.stderr).toMatch(/Ids were handed over up to \d+ in/);
     expect((await live.ask('verify')).code).toBe(5);
     expect((await live.ask('verify', '--accept', '--yes')).code).toBe(0);
     await live.run();

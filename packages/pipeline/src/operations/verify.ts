@@ -28,6 +28,7 @@ import {
   CHANGED_IDS,
   Comparison,
   distinct,
+  noteLeftIds,
   findOnlyInLog,
   hasEventsBeforeGap,
   HistoryNotes,
@@ -207,10 +208,14 @@ export class VerifyOperations {
       await pause(POLL, request.signal);
     }
     // A process that has not taken this server's lock by now waits for the former server, and learns of the fence when that returns.
-    return this.#repair(options, ({ id }) => former.some((one) => one.id === id));
+    return this.#repair(options, ({ id }) => former.some((one) => one.id === id), noteLeftIds);
   }
 
-  #repair(options: RepairOptions, isFenced: IsHarmless = () => false): Promise<RepairReport> {
+  #repair(
+    options: RepairOptions,
+    isFenced: IsHarmless = () => false,
+    prepare?: (context: VerifyContext) => Promise<void>,
+  ): Promise<RepairReport> {
     const logDoubts = new LogDoubts(this.#config);
     return this.#with('repair', options.signal, logDoubts, async (context) => {
       // A repair accepts a source that has moved, even under other names, because the history identifies the offset's
@@ -218,6 +223,7 @@ export class VerifyOperations {
       await this.#context.identity.checkReplacement(true);
       const isLost = await isStoreLost(context.config);
       if (isLost) await context.deadLetters.migrate?.({ apply: true });
+      else await prepare?.(context);
       const first = await this.#repairOnce({ ...context, isStoreLost: isLost }, options, isFenced);
       const { found } = first;
       let { rows, settled, state } = first;

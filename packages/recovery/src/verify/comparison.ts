@@ -372,7 +372,7 @@ export class Comparison {
       hasMessages: hasGap && databaseOf(context.config.source)?.settings().hasMessages === true,
       changed,
       hasGoneBack: isUnusable && log.offset.behind === 'SQL store',
-      lostIds: isUnusable ? await lostIdsDoubt(context, log.offset) : null,
+      lostIds: isUnusable ? await lostIdsDoubt(context, log.offset.saved) : null,
       savedFrom: isUnusable ? otherAddress(context.config, log.offset.saved) : null,
       hidden,
       check: this.#check,

@@ -52,6 +52,7 @@ test.each<[risk: string, needsMissingRows: boolean, Partial<Findings>]>([
   ['moves the pipeline', false, { gap, isKept: true }],
   ['takes the offset from another server (db2)', false, { savedFrom: 'db2' }],
   ['may deliver rows that were delivered before', false, { hasGoneBack: true }],
+  ['may deliver new rows under used', false, { lostIds: { code: 'reused-ids', problem: '' } }],
   ['gives up the rest of the startFrom', false, { abandonsStart: true }],
   ['delivers the rows that differ from their records (2)', false, { changed: 2 }],
   ['may leave out whole tables', true, { hidden: 'A grant is missing.' }],
