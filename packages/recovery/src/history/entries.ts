@@ -74,7 +74,23 @@ export function changedChecksumOf(row: OutboxEvent | HistoryEntry): number {
  * present one, so the acceptance covers neither another event with that id nor a later change of the row.
  */
 export function pairOf(recorded: number, row: OutboxEvent): number {
-  return crc32(String(recorded), checksumOf(row));
+  return pairOfChecksums(recorded, checksumOf(row));
+}
+
+function pairOfChecksums(recorded: number, present: number): number {
+  return crc32(String(recorded), present);
+}
+
+/** Of the records of one id, those whose rows were not accepted as reformatted into the text of another record. */
+export function withoutReformatted<Record extends { readonly checksum: number | null }>(
+  records: readonly Record[],
+  accepted: number | null | undefined,
+): readonly Record[] {
+  const isReformatted = (was: number): boolean =>
+    records.some(
+      ({ checksum }) => checksum !== null && checksum !== was && accepted === pairOfChecksums(was, checksum),
+    );
+  return records.filter(({ checksum }) => checksum === null || !isReformatted(checksum));
 }
 
 /**

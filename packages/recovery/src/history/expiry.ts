@@ -6,7 +6,7 @@ import {
 } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import { errorFields, fingerprintOf, type SessionContext } from '@strandline/delivery';
-import { expiredRecordOf } from './entries.js';
+import { expiredRecordOf, withoutReformatted } from './entries.js';
 import { byId, erasedRecords } from './erasure-marks.js';
 import { Erasures } from './erasures.js';
 import { isUnexpired } from './expired-keys.js';
@@ -167,7 +167,12 @@ export class Expiry {
     const latest = new Map(all.slice(0, segment.ids.length).map((record) => [record.id, record]));
     const rivals = records.filter((record) => !erased.has(record) || latest.get(record.id) === record);
     // The notes are read only if two records differ.
-    return hasReusedId(rivals) && hasReusedId(rivals, (await this.#notes()).keysChangedAt);
+    if (!hasReusedId(rivals)) return false;
+    const { store, fence } = this.#owned;
+    const accepted = await store.accepted?.(fence.pipeline, [...ids]);
+    // A repair may have recorded a row again after it was reformatted.
+    const distinct = [...byId(rivals)].flatMap(([id, ofId]) => withoutReformatted(ofId, accepted?.get(id)));
+    return hasReusedId(distinct, (await this.#notes()).keysChangedAt);
   }
 
   /**

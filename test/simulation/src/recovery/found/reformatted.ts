@@ -292,4 +292,8 @@ export const reformatted: readonly Found[] = [
     name: 'rows are reformatted during a repair, and a keyless record expires',
     scenario: recoveryScenarioOf(982003594),
   },
+  {
+    name: 'the records of a row from before and after an accepted reformat expire',
+    scenario: recoveryScenarioOf(984001265),
+  },
 ];
