@@ -178,7 +178,9 @@ class Planner {
       ...log,
       resume,
     });
-    const compared = { ...again, gapDoubts: distinct([...first.gapDoubts, ...again.gapDoubts]) };
+    // Those rows are not of an earlier gap, so no recorded event is newer.
+    const isLate = first.isLate && again.isLate;
+    const compared = { ...again, isLate, gapDoubts: distinct([...first.gapDoubts, ...again.gapDoubts]) };
     await this.#request.approve(compared, true);
     return { compared, resume };
   }

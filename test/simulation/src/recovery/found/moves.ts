@@ -80,4 +80,8 @@ export const moves: readonly Found[] = [
       },
     ),
   },
+  {
+    name: 'rows commit during the review of a repair, after a move that has skipped nothing',
+    scenario: recoveryScenarioOf(985003314),
+  },
 ];
