@@ -33,7 +33,7 @@ describe.each(['mysql', 'mariadb'] as const)('on %s', { timeout: 300_000 }, (kin
 
   // It needs one more server, and MariaDB's is the cheaper one. `mysql-failover-source` covers the stop on both.
   if (kind === 'mariadb')
-    test('a failover that loses handled commits lists them, and needs one command', async () => {
+    test('a failover that loses handled commits lists them, and needs a repair and an acceptance', async () => {
       await recoverFromLostCommits(stage, servers, 'MYSQL_POSITION_AHEAD');
     });
 

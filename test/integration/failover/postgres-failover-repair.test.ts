@@ -40,7 +40,7 @@ describe('on Postgres 16', { timeout: 300_000 }, () => {
     expect(await recover(stage, () => servers.failOver(stage))).toBe(1);
   });
 
-  test('a failover that loses handled commits lists them, and needs one command', async () => {
+  test('a failover that loses handled commits lists them, and needs a repair and an acceptance', async () => {
     await recoverFromLostCommits(stage, servers, 'PG_TIMELINE');
   });
 

@@ -113,7 +113,7 @@ describe.each(['16', '18'])('on Postgres %s with a permanent slot', { timeout: 3
   if (version === '16') {
     test('a crash while a repair is planned needs no command', crashWhilePlanning);
 
-    test('a crash that loses handled commits lists them, and needs one command', async () => {
+    test('a crash that loses handled commits lists them, and needs a repair and an acceptance', async () => {
       await recoverFromLostCommits(stage, servers, 'PG_TIMELINE');
     });
   }

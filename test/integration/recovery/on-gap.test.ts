@@ -277,7 +277,7 @@ async function afterLostCommit(
   await check(app, pipeline, failOver, replica.url);
 }
 
-test('a former owner that stands by before it stops at lost commits leaves no doubt after the repair', () =>
+test('a former owner that stands by before it stops at lost commits leaves no doubt of its own', () =>
   afterLostCommit(async (app, owner, failOver, replicaUrl) => {
     await withConnection(replicaUrl, async (other) => {
       await other.query('select get_lock(?, 0)', [lockName(`${app.name}.outbox`, owner.name)]);
@@ -286,7 +286,8 @@ test('a former owner that stands by before it stops at lost commits leaves no do
     });
     await expect(owner.finished).rejects.toThrow('no longer has them: 2.');
     await app.command('verify --repair --yes');
-    expect(await app.verify()).toMatchObject({ verdict: 'complete', doubts: [] });
+    // The next row would take the id 2, of which the history has no record.
+    expect(await app.verify()).toMatchObject({ verdict: 'unknown', doubts: [{ code: 'reused-ids' }] });
   }));
 
 test('a former owner reports lost commits that no offset shows', () =>

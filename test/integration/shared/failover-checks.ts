@@ -4,6 +4,7 @@ import { runbookCommands } from './runbook.js';
 
 /** The exit code of a repair that leaves the rows of a held key to the pipeline. */
 const UNFINISHED = 3;
+const CANNOT_TELL = 5;
 
 interface LogLine {
   readonly msg: string;
@@ -60,11 +61,18 @@ export async function recoverFromLostCommits(
   );
 
   await stage.untilWritten();
-  const [command, ...others] = runbookCommands('failover', 'Steps after lost transactions');
+  const [command, accept, ...others] = runbookCommands('failover', 'Steps after lost transactions');
   expect(others).toEqual([]);
-  if (command?.kind !== 'strandline') expect.fail('The runbook has no strandline command.');
+  if (command?.kind !== 'strandline' || accept?.kind !== 'strandline')
+    expect.fail('The runbook lacks a strandline command.');
   const repair = await stage.project.start(...command.args, '--yes').exited;
   expect(repair.code, repair.stderr).toBe(UNFINISHED);
+  // The history is lost with the commits, and the writer has gone on before anybody could advance the counter.
+  const doubted = await stage.project.start('verify').exited;
+  expect(doubted.code, doubted.stdout + doubted.stderr).toBe(CANNOT_TELL);
+  expect(doubted.stdout).toContain('Ids were handed over up to');
+  const accepted = await stage.project.start(...accept.args, '--yes').exited;
+  expect(accepted.code, accepted.stdout + accepted.stderr).toBe(0);
   await stage.startProcesses();
   await stage.check();
 }
