@@ -971,7 +971,8 @@ describe.each(['mysql', 'mariadb'] as const)('a replica of %s', (kind) => {
       await app.deliver(3);
       app.server = app.primary = replica;
       await app.insert(4);
-      await app.repair(error);
+      // The replica lacks the events 2 and 3 and their records, so new rows may take their ids.
+      await app.repair(error, 5);
       await app.insert(5);
       await app.delivered(1, 2, 3, 4, 5);
     });
