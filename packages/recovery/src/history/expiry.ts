@@ -169,9 +169,9 @@ export class Expiry {
     // The notes are read only if two records differ.
     if (!hasReusedId(rivals)) return false;
     const { store, fence } = this.#owned;
-    const accepted = await store.accepted?.(fence.pipeline, [...ids]);
+    const accepted = await store.accepted(fence.pipeline, [...ids]);
     // A repair may have recorded a row again after it was reformatted.
-    const distinct = [...byId(rivals)].flatMap(([id, ofId]) => withoutReformatted(ofId, accepted?.get(id)));
+    const distinct = [...byId(rivals)].flatMap(([id, ofId]) => withoutReformatted(ofId, accepted.get(id)));
     return hasReusedId(distinct, (await this.#notes()).keysChangedAt);
   }
 
