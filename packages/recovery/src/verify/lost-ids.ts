@@ -15,7 +15,12 @@ export async function lostIdsDoubt(
   saved: OffsetSeed | null,
 ): Promise<Doubt | null> {
   if (saved === null) return null;
-  const ranges = idsBeyond((await history.state(pipeline))?.spans ?? [], saved.identity);
+  const beyond = idsBeyond((await history.state(pipeline))?.spans ?? [], saved.identity);
+  if (beyond.length === 0) return null;
+  // The spans of an earlier release may not show their highest id. With `outboxes`, an id begins with its table.
+  const textsOf = ([table, id]: (typeof beyond)[number]): string[] => [id, `${table}:${id}`];
+  const recorded = await history.lookUp(pipeline, beyond.flatMap(textsOf));
+  const ranges = beyond.filter((range) => !textsOf(range).some((id) => recorded.has(id)));
   if (ranges.length === 0) return null;
   if (
     (await recovery.relate?.({ ...saved, watermark: repairOf(saved.watermark)?.log ?? saved.watermark }))
