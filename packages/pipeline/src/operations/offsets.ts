@@ -244,7 +244,7 @@ export class OffsetOperations implements OffsetClient {
     review: Review = () => undefined,
     timeWarning?: string,
   ): Promise<OffsetMove> {
-    const checked = by === null || state === null ? {} : await this.#checkLog(by.watermark, state);
+    const checked = by === null || state === null ? {} : await this.#checkLog(read, by.watermark, state);
     const isLost = await isStoreLost(this.#config);
     // After a restore of either store, or a crash between their writes, a start would resume at the checkpoint.
     const { offset } = await loadProgress(this.#config);
@@ -263,15 +263,23 @@ export class OffsetOperations implements OffsetClient {
   }
 
   /** Refuses an unsafe move back, and finds what else the operator has to confirm. */
-  async #checkLog(position: Position, state: LogState): Promise<Pick<OffsetMove, 'isLogUnchecked'>> {
+  async #checkLog(
+    read: Offset | null,
+    position: Position,
+    state: LogState,
+  ): Promise<Pick<OffsetMove, 'isLogUnchecked'>> {
     const [config, { name: pipeline, signal, log }] = [this.#config, this.#context];
     const [{ history }, checkpoint] = [config, (await checkpointsOf(config)?.load(pipeline))?.checkpoint];
     if (history === undefined || !checkpoint) return {};
     const opening = { pipeline, signal, log };
     await checkRewind({ ...config, history, opening }, state, position, checkpoint);
     const recovery = await config.source.recovery?.(opening);
-    const seed = { ...checkpoint, watermark: repairOf(checkpoint.watermark)?.log ?? checkpoint.watermark };
-    return (await recovery?.isUnproven(seed)) === true ? { isLogUnchecked: true } : {};
+    // After an earlier move to another cluster, only the offset shows that the server has changed since.
+    for (const { identity, watermark } of read === null ? [checkpoint] : [checkpoint, read]) {
+      const seed = { identity, watermark: repairOf(watermark)?.log ?? watermark };
+      if ((await recovery?.isUnproven(seed)) === true) return { isLogUnchecked: true };
+    }
+    return {};
   }
 
   async #save(name: string, read: Offset | null, by: OffsetChange | null): Promise<void> {

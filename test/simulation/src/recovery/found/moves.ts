@@ -84,4 +84,8 @@ export const moves: readonly Found[] = [
     name: 'rows commit during the review of a repair, after a move that has skipped nothing',
     scenario: recoveryScenarioOf(985003314),
   },
+  {
+    name: 'the offset is moved to another cluster, and moved again after a failover that omits commits',
+    scenario: recoveryScenarioOf(988005420),
+  },
 ];
