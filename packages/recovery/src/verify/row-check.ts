@@ -89,13 +89,21 @@ export class RowCheck {
   readonly #repairedKeys = new Set<string>();
   #unsettled: ReadonlySet<string> = new Set();
   #mayHaveExpired: KeyFilter | null = null;
-  readonly #isOutdated: ReturnType<typeof outdatedBy>;
+  readonly #isOutdated: (record: RememberedId, row: OutboxEvent) => boolean;
 
   constructor(context: VerifyContext, timeline: Timeline, gaps: readonly OpenGap[], lost: LostLog | null) {
     this.#lost = lost;
     this.#firstGap = Math.min(...gaps.map(({ span, isCovered }) => (isCovered ? Infinity : span)));
     this.#changes = timeline.notes.mappingChanges(context.config.source.keyMapping);
-    this.#isOutdated = outdatedBy(timeline.notes);
+    const precedesReuse = outdatedBy(timeline.notes);
+    // Rows that equal their records may all be newer than an earlier gap, and then do not show that no id was reused in it.
+    const hasEarlierGap = this.#firstGap !== Infinity;
+    this.#isOutdated = (record, row) =>
+      precedesReuse(record, row) ||
+      (hasEarlierGap &&
+        record.checksum === UNDELIVERABLE_CHECKSUM &&
+        !isUndeliverable(row) &&
+        isReusableId(row.id));
     this.#context = context;
     this.#timeline = timeline;
   }
@@ -103,7 +111,8 @@ export class RowCheck {
   /**
    * The id of a row that counts as delivered, and may be a new one. If ids have started over, a new row can equal its record, or
    * have one that lacks a part of its fingerprint. So all rows are in doubt if one has changed, or if none is certainly the same.
-   * So is one that fits only a record from before a reuse at which the pipeline has stopped.
+   * So is one that fits only a record from before a reuse at which the pipeline has stopped, or after an earlier gap only that of
+   * an undeliverable row.
    */
   get unsure(): string | null {
     return this.changed.size > 0 || this.counts.hasIdentical !== true

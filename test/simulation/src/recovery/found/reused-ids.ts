@@ -343,4 +343,8 @@ export const reusedIds: readonly Found[] = [
     name: 'a replay reads ahead of the checkpoint while the offset store is lost',
     scenario: recoveryScenarioOf(983001653),
   },
+  {
+    name: 'a skipped row has the id of a keyless one, and later rows equal their records',
+    scenario: recoveryScenarioOf(988002464),
+  },
 ];
