@@ -169,8 +169,10 @@ export class Erasures {
     // The list names ids, and an earlier or later row of the key can have had one of them.
     const isNamed = (row: Row): boolean =>
       before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds);
+    // A corrected row can still have its dead letter without a key, which the report then names.
+    const namesKeyless = outcome.value.remains.some(({ problem }) => problem.includes('without a key'));
     const hasNoKey = (row: Row): boolean =>
-      row.fate === 'keyless' && !(before.includes(row) && row.n < healedBelow);
+      row.fate === 'keyless' && (namesKeyless || !(before.includes(row) && row.n < healedBelow));
     const certain = listed.filter((row) => isNamed(row) && !allowFor('erasedWithoutKey', hasNoKey(row)));
     for (const row of certain) this.#erased.add(row);
     for (const row of listed) this.#marked.add(row);

@@ -134,10 +134,15 @@ export class IdempotencyKeys {
 
   #mayLookNew(row: Row): boolean {
     const world = this.#world;
+    // The entry that a repair has made of a reformatted text may have expired.
+    const wasOfRepair = [...this.#recorded].some((name) => name.startsWith(`${row.id} 0 `));
     return (
       exempt(
         'unacceptedReformat',
-        world.wereTakenForNew || row.n < world.reformattedBelow || world.wasRecordedReformatted(row),
+        world.wereTakenForNew ||
+          row.n < world.reformattedBelow ||
+          (world.wereTextsRestored && wasOfRepair) ||
+          world.wasRecordedReformatted(row),
       ) ||
       exempt('undeletedRow', world.mayBeForgotten(row)) ||
       exempt('unnoticedRestore', this.#mayBeListedEarly(row)) ||

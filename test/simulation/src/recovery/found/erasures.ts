@@ -152,4 +152,8 @@ export const erasures: readonly Found[] = [
     name: 'the rows of an undone erasure are deleted during the last replay',
     scenario: recoveryScenarioOf(980022699),
   },
+  {
+    name: 'a repair delivers a corrected row whose dead letter has no key',
+    scenario: recoveryScenarioOf(988009454),
+  },
 ];

@@ -296,4 +296,8 @@ export const reformatted: readonly Found[] = [
     name: 'the records of a row from before and after an accepted reformat expire',
     scenario: recoveryScenarioOf(984001265),
   },
+  {
+    name: 'the entry of a text that a repair has read during a refused reformat expires',
+    scenario: recoveryScenarioOf(988007338),
+  },
 ];
