@@ -1,3 +1,4 @@
+import { UNKNOWN_KEY } from '@strandline/delivery';
 import type { HistoryEntry, OutboxEvent, RowErasure } from '@strandline/core';
 import type { EraseReport } from '@strandline/pipeline';
 import { allowFor, exempt } from '../exemptions.js';
@@ -22,6 +23,8 @@ export class Erasures {
   readonly #givenUp = new Set<Row>();
   /** The rows that a command has reported as erased, or has deleted, and those of them for which the SQL store has gone back since. */
   readonly #erased = new Set<Row>();
+  /** The erased rows whose dead letter has no key, and which the report names as remaining. */
+  readonly #namedAsKeyless = new Set<Row>();
   readonly #marked = new Set<Row>();
   readonly #undone = new Set<Row>();
   /** The rows for which a command has only printed a statement. */
@@ -93,7 +96,15 @@ export class Erasures {
     const { store, rows, oracle, wasHistoryOff } = this.#world;
     for (const pipeline of [PIPELINE, NEIGHBOUR]) {
       const contents = store.history.all(pipeline).flatMap(({ content }) => content ?? []);
-      for (const content of [...contents, ...store.letters.all(pipeline).map(({ event }) => event)]) {
+      const letters = store.letters.all(pipeline).map(({ event }) => event);
+      const isNamed = (event: (typeof letters)[number]): boolean => {
+        const row = rows[rowNumberOf(event)];
+        return exempt(
+          'erasedWithoutKey',
+          event.key === UNKNOWN_KEY && row !== undefined && this.#namedAsKeyless.has(row),
+        );
+      };
+      for (const content of [...contents, ...letters.filter((event) => !isNamed(event))]) {
         const row = rows[rowNumberOf(content)];
         if (row === undefined || !this.#erased.has(row) || this.#isExcused(row)) continue;
         if (!exempt('erasedWithoutHistory', wasHistoryOff))
@@ -169,12 +180,12 @@ export class Erasures {
     // The list names ids, and an earlier or later row of the key can have had one of them.
     const isNamed = (row: Row): boolean =>
       before.includes(row) || (row.n < known && world.isRecorded(row) && faults.rewinds === rewinds);
-    // A corrected row can still have its dead letter without a key, which the report then names.
-    const namesKeyless = outcome.value.remains.some(({ problem }) => problem.includes('without a key'));
     const hasNoKey = (row: Row): boolean =>
-      row.fate === 'keyless' && (namesKeyless || !(before.includes(row) && row.n < healedBelow));
+      row.fate === 'keyless' && !(before.includes(row) && row.n < healedBelow);
     const certain = listed.filter((row) => isNamed(row) && !allowFor('erasedWithoutKey', hasNoKey(row)));
     for (const row of certain) this.#erased.add(row);
+    if (outcome.value.remains.some(({ problem }) => problem.includes('without a key')))
+      for (const row of certain) if (row.fate === 'keyless') this.#namedAsKeyless.add(row);
     for (const row of listed) this.#marked.add(row);
     for (const row of listed) if (world.isInTable(row)) this.#leftInTable.add(row);
     world.seen.erased += certain.length;

@@ -139,10 +139,7 @@ export class IdempotencyKeys {
     return (
       exempt(
         'unacceptedReformat',
-        world.wereTakenForNew ||
-          row.n < world.reformattedBelow ||
-          (world.wereTextsRestored && wasOfRepair) ||
-          world.wasRecordedReformatted(row),
+        world.wereTakenForNew || row.n < world.reformattedBelow || (world.wereTextsRestored && wasOfRepair),
       ) ||
       exempt('undeletedRow', world.mayBeForgotten(row)) ||
       exempt('unnoticedRestore', this.#mayBeListedEarly(row)) ||

@@ -378,13 +378,6 @@ export class World implements Facts {
     return this.store.history.all(PIPELINE).some(isOfRow);
   }
 
-  /** A repair may have recorded the text that the row had until a reformatting was undone. */
-  wasRecordedReformatted({ id }: Row): boolean {
-    const isOfRepair = (entry: HistoryEntry): boolean =>
-      entry.id === id && entry.position.startsWith(SNAPSHOT_PREFIX);
-    return this.wereTextsRestored && this.store.history.all(PIPELINE).some(isOfRepair);
-  }
-
   /** The retention counts from when a row was recorded, which is after its commit. */
   mayHaveExpired({ time }: Row): boolean {
     return this.scenario.setup.expires && time <= this.clock.wall - SHORT_RETENTION;
