@@ -140,7 +140,6 @@ function ReplayRow({
     state,
     events,
     plannedEvents,
-    keyCounts,
     skipped,
     passedOver,
     inbox,
@@ -158,11 +157,11 @@ function ReplayRow({
     error,
     failure,
   } = replay;
-  const share = `${percent(progress)} of the ${keyCounts === undefined ? 'log' : 'keys'}`;
+  const share = progress === null ? '' : `, ${percent(progress)} of the keys`;
   const handled =
     state !== 'completed' && plannedEvents !== undefined && events <= plannedEvents
       ? `${count(events)} of ${amount(plannedEvents, 'event')}`
-      : `${amount(events, 'event')}${state === 'completed' || plannedEvents !== undefined ? '' : `, ${share}`}`;
+      : `${amount(events, 'event')}${state === 'completed' || plannedEvents !== undefined ? '' : share}`;
   return (
     <li>
       <p>
@@ -172,7 +171,7 @@ function ReplayRow({
       <progress
         aria-label={`Progress of ${name}`}
         max={1}
-        value={state === 'completed' ? 1 : (progress ?? 0)}
+        value={progress ?? (state === 'running' ? undefined : 0)}
       />
       <p class="dim">
         {handled}, {count(skipped)} filtered out, {count(retries)} retried, {rate(speed)}/s

@@ -63,7 +63,7 @@ describe('strandline replay', () => {
     pipeline.completes();
     await done;
     expect(wrote.stdout).toBe(
-      'orders-replay: completed: 1200 events of 3 keys handled; 1 retry; 4 s, 310 events/s\nafter  16/A:0\nup to  16/B:0\n',
+      'orders-replay: completed: 1200 events of 3 keys handled; 1 retry; 4 s, 310 events/s\ncommitted  2026-01-01T00:00:00Z to 2026-01-02T10:30:00Z\n',
     );
     expect(wrote.stderr).toBe(SHOWN);
   });

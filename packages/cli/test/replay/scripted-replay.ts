@@ -31,6 +31,7 @@ export const SUMMARY: ReplaySummary = {
   rate: 310.4,
   remaining: 0,
   duration: 3_870,
+  committed: { first: '2026-01-01T00:00:00.123456Z', last: '2026-01-02T10:30:00.000000Z' },
   keys: 3,
   topKeys: [{ name: 'a\u001b[2J', events: 1_000 }],
   topTypes: [{ name: 'paid', events: 200 }],

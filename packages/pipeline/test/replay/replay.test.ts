@@ -160,7 +160,8 @@ describe('a replay', () => {
     });
     const replay = await pipeline.replay({ from: 'earliest' });
     await until('b and c are done', () => done.length === 6);
-    expect(replay.status()).toMatchObject({ state: 'running', events: 6, progress: 2 / 9 });
+    // Without a plan the total is unknown, and the position has passed only two of the nine events.
+    expect(replay.status()).toMatchObject({ state: 'running', events: 6, progress: null, remaining: null });
     slow.open();
     const summary = await replay.finished;
     const of = (key: string): string[] => done.filter((one) => one.startsWith(key));

@@ -32,6 +32,20 @@ describe('an interrupted replay', () => {
     expect(harness.seen.map(Number)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
 
+  it('gives no share of a plan that may count the events of the earlier attempt', async () => {
+    const harness = await interrupted();
+    await using pipeline = harness.define();
+    const { plan } = await (await pipeline.replay({ from: 'earliest', dryRun: true })).finished;
+    const replay = await pipeline.replay({ from: 'earliest', plan });
+    expect(replay.status()).toMatchObject({ state: 'running', progress: null });
+    const summary = await replay.finished;
+    expect(summary).not.toHaveProperty('plannedEvents');
+    const [first, last] = events(5, 9)
+      .map(({ transaction }) => transaction.commitTime)
+      .filter((_, n) => n % 4 === 0);
+    expect(summary).toMatchObject({ events: 5, progress: 1, committed: { first, last } });
+  });
+
   it('is forgotten once it completes, so the same request starts a new replay', async () => {
     const harness = await interrupted();
     await using pipeline = harness.define();

@@ -77,7 +77,7 @@ export class RunningReplay implements Replay {
       ...(inbox && { inbox: inbox.counts, ...(inbox.counts.refusedKeys > 0 && { complete: false }) }),
       position: this.#loop.position,
       events: tally.events,
-      ...(request.plan && { plannedEvents: request.plan.events }),
+      ...(this.#plannedEvents !== undefined && { plannedEvents: this.#plannedEvents }),
       skipped: tally.skipped,
       passedOver: tally.passedOver,
       heldKeys: this.#loop.work?.heldKeys ?? 0,
@@ -90,7 +90,7 @@ export class RunningReplay implements Replay {
   }
 
   summary(): ReplaySummary {
-    const { keys, types } = this.#replay.tally;
+    const { keys, types, committed } = this.#replay.tally;
     const { leftKeys, leftOut = 0 } = this.#opened.units;
     const incompleteKeys = (this.#opened.units.incompleteKeys ?? this.#replay.inbox?.refusedKeys)?.map(
       this.#withFlags,
@@ -99,6 +99,7 @@ export class RunningReplay implements Replay {
     return {
       ...this.status(),
       ...counts,
+      ...(committed && { committed: { ...committed } }),
       ...(leftKeys.length > 0 && { unsettledKeys: leftKeys }),
       ...(incompleteKeys && { incompleteKeys }),
       ...(leftOut > 0 && { leftOut }),
@@ -128,11 +129,20 @@ export class RunningReplay implements Replay {
     }),
   });
 
-  /** A share of the log says little, because the events can all lie at its end. More may have come since the plan. */
+  /** The tally has only this attempt's events, whereas the plan of a continued rebuild has those of the whole range. */
+  get #plannedEvents(): number | undefined {
+    const { plan } = this.#replay.request;
+    return plan?.unfinished === 'continued' ? undefined : plan?.events;
+  }
+
+  /**
+   * More events may have come since the plan. A share of the log is no substitute for one: other tables fill most of the log, and
+   * one slow key holds the position back, so it can be 20 % when nine in ten events are done.
+   */
   #progress(): number | null {
-    const { request, tally } = this.#replay;
-    const planned = request.plan?.events ?? 0;
-    return planned > 0 ? Math.min(0.99, tally.events / planned) : this.#opened.progress();
+    const planned = this.#plannedEvents ?? 0;
+    if (planned > 0) return Math.min(0.99, this.#replay.tally.events / planned);
+    return this.#opened.progress?.() ?? null;
   }
 
   async #run(): Promise<ReplaySummary> {

@@ -81,7 +81,7 @@ export async function openSingleUnit(replay: UnitsRequest): Promise<OpenedUnits>
     log.info({ from: opened.start, to: range.until, dryRun: request.dryRun }, 'replaying');
     const work = opened.work(tally, handover);
     const units = new SingleUnit(replay, opened, hold, work, handover, refused);
-    return { units, range, omissions, tableOrder, progress: () => shareOf({ reader, range }, work) };
+    return { units, range, omissions, tableOrder };
   } catch (error) {
     await opened?.reader.close();
     // A hook that was interrupted may have cleared the keys.
@@ -158,14 +158,6 @@ class SingleUnit implements Units, Unit {
   async forget(): Promise<void> {
     await this.work.forget?.();
   }
-}
-
-/** The fraction of the range that is done; null if it is unknown. */
-function shareOf({ reader, range }: Pick<OpenedWork, 'reader' | 'range'>, work: ReplayWork): number | null {
-  const all = reader.bytesBetween(range.after, range.until);
-  const done = reader.bytesBetween(range.after, work.position);
-  if (all === null || done === null) return null;
-  return all <= 0 ? 1 : Math.min(1, Math.max(0, done / all));
 }
 
 /** Null for a dry run, and if the replay holds no keys. */

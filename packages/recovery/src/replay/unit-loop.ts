@@ -55,8 +55,8 @@ export interface Units {
 export interface OpenedUnits extends Pick<ReplayPreview, 'omissions' | 'tableOrder'> {
   readonly units: Units;
   readonly range: Pick<ReplayRange, 'after' | 'until'>;
-  /** The completed fraction; null if it is unknown. */
-  readonly progress: () => number | null;
+  /** The completed fraction of the keys, if there is a list of them. */
+  readonly progress?: () => number;
 }
 
 /** The arguments for opening the units of a replay. */

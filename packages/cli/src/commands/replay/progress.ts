@@ -50,12 +50,14 @@ export function printOverProgress(text: string, stderr: Output): void {
   terminalOf(stderr).write(`${stderr.isTTY === true ? CLEAR_LINE : ''}${printable(text)}\n`);
 }
 
-/** `orders-replay: 1200 events, 43 %, 310 events/s, 12 s left` */
+/** `orders-replay: 1200 of 2800 events, 42 %, 310 events/s, 12 s left` */
 export function progressText(status: ReplayStatus): string {
-  const { name, events, keyCounts, heldKeys, progress, rate, remaining } = status;
+  const { name, events, plannedEvents = 0, keyCounts, heldKeys, progress, rate, remaining } = status;
   const parts = [
     ...(keyCounts === undefined ? [] : [keyCountsText(keyCounts)]),
-    amount(events, 'event'),
+    events < plannedEvents
+      ? `${String(events)} of ${amount(plannedEvents, 'event')}`
+      : amount(events, 'event'),
     ...(heldKeys > 0 ? [`waiting for ${amount(heldKeys, 'held key')}`] : []),
     ...(progress === null ? [] : [`${String(Math.floor(progress * 100))} %`]),
     rateText(rate),

@@ -13,6 +13,7 @@ const UNFINISHED = {
 
 export function summaryText(summary: ReplaySummary, handler?: string): string {
   const { name, state, dryRun, events, keys, skipped, passedOver, retries, duration, rate } = summary;
+  const { committed, plannedEvents } = summary;
   const counts = [
     `${amount(events, 'event')} of ${amount(keys, 'key')} ${dryRun ? 'would be ' : ''}handled`,
     ...inboxCounts(summary),
@@ -24,15 +25,22 @@ export function summaryText(summary: ReplaySummary, handler?: string): string {
     `${timeText(duration)}, ${rateText(rate)}`,
   ];
   const range = table([
-    ['after', summary.from],
-    ['up to', summary.to],
+    ...(committed === undefined
+      ? []
+      : [['committed', `${toSecond(committed.first)} to ${toSecond(committed.last)}`]]),
     ...(summary.keyCounts === undefined
       ? []
       : [[dryRun ? 'would replay' : 'replayed', keyCountsText(summary.keyCounts)]]),
-    ...(state === 'completed' ? [] : [['completed up to', summary.position]]),
+    ...(state === 'completed' || plannedEvents === undefined
+      ? []
+      : [['planned', amount(plannedEvents, 'event')]]),
   ]);
   const lists = dryRun ? list('KEY', summary.topKeys) + list('TYPE', summary.topTypes) : '';
   return `${name}: ${state}: ${counts.join('; ')}\n${range}${planTable(summary, handler)}${previewText(summary)}${lists}${incompleteText(summary)}${unsettledText(summary)}`;
+}
+
+function toSecond(time: string): string {
+  return time.replace(/\.\d+/, '');
 }
 
 /** What a replay or rebuild will do, from the summary of its dry run. */

@@ -28,7 +28,7 @@ export interface ReplayStatus extends ReplayPreview {
   readonly position: Position;
   /** Handled, or counted by a dry run. */
   readonly events: number;
-  /** The events of the `plan` that the run was started with. */
+  /** The events of the `plan` that the run was started with. Absent if it continues an earlier attempt. */
   readonly plannedEvents?: number;
   /** Events that did not match the key or type filter. */
   readonly skipped: number;
@@ -40,7 +40,7 @@ export interface ReplayStatus extends ReplayPreview {
   readonly retries: number;
   /** For a replay of several keys. Unlike the other counts, these include its earlier attempts. */
   readonly keyCounts?: KeyCounts;
-  /** The completed fraction of `plannedEvents`, or else of the keys or of the log between `from` and `to`, 0 to 1; null if unknown. */
+  /** The completed fraction of `plannedEvents`, or else of `keyCounts`, 0 to 1; null without either. */
   readonly progress: number | null;
   /** Events per second. */
   readonly rate: number;
@@ -72,6 +72,8 @@ export interface ReplaySummary extends ReplayStatus {
    * later ones. Absent if there are none.
    */
   readonly unsettledKeys?: readonly string[];
+  /** The earliest and the latest commit time of `events`, ISO 8601 UTC. Absent if there are none. */
+  readonly committed?: { readonly first: string; readonly last: string };
   /** Distinct keys, counted up to 100,000. */
   readonly keys: number;
   /** The ten keys with the most events. */

@@ -37,13 +37,18 @@ export class Tally {
   skipped = 0;
   passedOver = 0;
   retries = 0;
+  committed: { first: string; last: string } | undefined;
   readonly keys = new Counts();
   readonly types = new Counts();
   /** The warnings about the handler, one of each kind. */
   readonly warnings = new Map<'wrote events' | 'order', string>();
 
-  add({ key, type }: OutboxEvent): void {
+  add({ key, type, transaction: { commitTime } }: OutboxEvent): void {
     this.events += 1;
+    // Keys run in parallel, so events end in any order.
+    const committed = (this.committed ??= { first: commitTime, last: commitTime });
+    if (commitTime < committed.first) committed.first = commitTime;
+    if (commitTime > committed.last) committed.last = commitTime;
     this.keys.add(key);
     if (type !== null) this.types.add(type);
   }
