@@ -92,7 +92,6 @@ describe('doctor', () => {
   test('reports nothing for components without checks', async () => {
     const examination = await examine(pipeline({}, {}));
     expect(examination).toEqual({ pipeline: 'orders', findings: [] });
-    expect(examinationText(examination, new Ansis(0))).toBe('orders\n  nothing to check\n');
   });
 
   const examination = {
@@ -105,7 +104,7 @@ describe('doctor', () => {
   } as const;
 
   test('groups by component with failures first, and prints the reason and remedy of each problem', () => {
-    expect(examinationText(examination, new Ansis(0))).toBe(
+    expect(examinationText([examination], new Ansis(0), true)).toBe(
       [
         'orders',
         '  source',
@@ -128,7 +127,7 @@ describe('doctor', () => {
       found: 'a\u001b[2Jb',
       remedy: 'create table a;\ncreate table b;',
     } as const;
-    expect(examinationText({ pipeline: 'orders', findings: [script] }, new Ansis(0))).toBe(
+    expect(examinationText([{ pipeline: 'orders', findings: [script] }], new Ansis(0))).toBe(
       [
         'orders',
         '  dead letters',
@@ -141,14 +140,35 @@ describe('doctor', () => {
     );
   });
 
-  test('can omit the checks that passed', () => {
-    const text = examinationText(examination, new Ansis(0), true);
-    expect(text).toContain('redis-eviction');
-    expect(text).not.toContain('redis-role');
-    const { pipeline: name, findings } = examination;
-    expect(examinationText({ pipeline: name, findings: findings.slice(0, 1) }, new Ansis(0), true)).toBe(
-      'orders\n  no problems found\n',
-    );
+  test('omits the checks that passed, and says a shared finding once, with the remedy of each pipeline', () => {
+    const own = {
+      place: 'source',
+      ...bad,
+      check: 'postgres-slot',
+      found: 'lost',
+      remedy: 'Repair it.',
+    } as const;
+    const others = [
+      { pipeline: 'mail', findings: [...examination.findings, own] },
+      { pipeline: 'view', findings: [{ place: 'offsets', ...bad, remedy: 'Move view.' }] },
+      { pipeline: 'sound', findings: [{ place: 'offsets', ...good }] },
+    ] as const;
+    expect(examinationText([examination, ...others], new Ansis(0)).split('\n')).toEqual([
+      'orders, mail, view',
+      '  offsets',
+      '    fail  redis-eviction  allkeys-lru',
+      '          An offset must stay.',
+      '          redis-cli CONFIG SET maxmemory-policy noeviction',
+      '          Move view.',
+      '',
+      'mail',
+      '  source',
+      '    fail  postgres-slot  lost',
+      '          An offset must stay.',
+      '          Repair it.',
+      '',
+    ]);
+    expect(examinationText(others.slice(2), new Ansis(0))).toBe('');
   });
 
   test('includes the findings of the dead-letter store and of each handler', async () => {

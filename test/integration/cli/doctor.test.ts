@@ -291,7 +291,7 @@ test('strandline doctor tells what to change of store and source, leaves nothing
     return answered;
   };
 
-  const text = await asks();
+  const text = await asks('--verbose');
   expect(text.stderr).toBe('');
   expect(text.code).toBe(1);
   expect(text.stdout).toContain('orders\n');
@@ -318,7 +318,7 @@ test('strandline doctor tells what to change of store and source, leaves nothing
   });
 
   await server.kill();
-  const away = await asks('--only-problems');
+  const away = await asks();
   expect(away.code).toBe(1);
   expect(away.stdout).toMatch(/ {4}fail {2}offsets +cannot query the offset store: OFFSETS_UNAVAILABLE\n/);
   expect(away.stdout).not.toContain('  pass  ');

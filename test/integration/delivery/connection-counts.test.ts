@@ -37,7 +37,7 @@ describe.each(['postgres', 'mysql'] as const)('on %s', { timeout: 240_000 }, (ki
         ? `alter role ${role} connection limit 24`
         : `alter user ${role} with max_user_connections 40`,
     );
-    const { stdout } = await app.project.start('doctor').exited;
+    const { stdout } = await app.project.start('doctor', '--verbose').exited;
     expect(stdout).toContain('-connections');
     expect(stdout).not.toContain('allow more connections');
     expect((await owner.stop('SIGTERM')).code).toBe(0);

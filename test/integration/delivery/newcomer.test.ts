@@ -62,7 +62,7 @@ describe.each(CASES)('a new user on %s with a %s table', (kind, layout) => {
       folder.read(VARIABLES).replace(/^WEBHOOK_URL=.*/m, `WEBHOOK_URL=${receiver.url}`),
     );
 
-    const doctor = folder.start(['doctor', '--dotenv', VARIABLES]);
+    const doctor = folder.start(['doctor', '--verbose', '--dotenv', VARIABLES]);
     expect(await doctor.exitCode(), doctor.stdout + doctor.stderr).toBe(0);
     expect(doctor.stdout).toMatch(/pass +webhook-reachable/);
 

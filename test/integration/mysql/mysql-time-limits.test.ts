@@ -37,7 +37,10 @@ async function lockWait(app: InitProject): Promise<number | null> {
 }
 
 async function sessionLimits(app: InitProject): Promise<string | undefined> {
-  const { stdout } = await app.folder.ask(['doctor'], { ...app.variables, STRANDLINE_DATABASE_URL: app.url });
+  const { stdout } = await app.folder.ask(['doctor', '--verbose'], {
+    ...app.variables,
+    STRANDLINE_DATABASE_URL: app.url,
+  });
   return /^ *(\w+) +mysql-session-limits/m.exec(stdout)?.[1];
 }
 

@@ -12,11 +12,12 @@ export interface PipelineFlags {
   readonly verbose?: true;
 }
 
-export function withPipeline(command: Command): Command {
+/** @param verbose what `--verbose` adds to the command's result */
+export function withPipeline(command: Command, verbose?: string): Command {
   return command
     .option('-c, --config <file>', 'the config file or its directory (default: as for strandline run)')
     .option('-p, --pipeline <name>', 'the pipeline to use, if the config defines several')
-    .option('--verbose', 'print stack traces with errors');
+    .option('--verbose', `${verbose === undefined ? '' : `${verbose}, and `}print stack traces with errors`);
 }
 
 export function withJson(command: Command): Command {

@@ -134,8 +134,9 @@ async function run(
 ): Promise<ExitCode> {
   const { stdout } = streams;
   const setup = await Setup.open(pipelines, logins.admin?.url);
+  const all = pipelines.map(({ name }) => name);
   if (flags.sql === true) {
-    await written(verbatim(stdout), scriptText(await setup.script(), setup.report.notes));
+    await written(verbatim(stdout), scriptText(await setup.script(), setup.report.notes, all));
     return exitCodes.stopped;
   }
   // The config may take its URL from elsewhere.
@@ -173,7 +174,7 @@ async function run(
   const colors = colorsFor(stdout);
   const applied = await setup.apply(flags, knowsLogin).catch(async (error: unknown) => {
     if (flags.json !== true && setup.report.steps.length > 0)
-      await written(styled(stdout), reportText(setup.report, colors));
+      await written(styled(stdout), reportText(setup.report, all, colors));
     throw error;
   });
   const { isApplied } = setup;
@@ -204,8 +205,8 @@ async function run(
   };
   const names = stopped.map(({ name }) => name).join(', ');
   const text = [
-    reportText(report, colors),
-    ...failures.map((one) => `\n${examinationText(one, colors)}`),
+    reportText(report, all, colors),
+    failures.length === 0 ? '' : `\n${examinationText(failures, colors)}`,
     `\n${lastLine(printable(setup.address), names, { isApplied, awaitsRestart, fits, knowsLogin })}\n`,
   ];
   const canStart = applied.complete && !knowsLogin ? null : stopped.length === 0;

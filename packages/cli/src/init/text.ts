@@ -197,7 +197,8 @@ function checksText({ checks }: InitReport, colors: Ansis): string {
   const { role, skipped, findings } = checks;
   if (skipped !== null) return `\n${colors.bold('Checks')}  not run, because ${printable(skipped)}\n`;
   const examination = { pipeline: `Checks as ${role}`, findings };
-  return `\n${examinationText(examination, colors, true)}  ${summaryText([examination])}`;
+  const text = examinationText([examination], colors);
+  return `\n${text || `${colors.bold(printable(examination.pipeline))}\n`}  ${summaryText([examination])}`;
 }
 
 /** The code is not indented, so that it can be pasted into a Python file. */

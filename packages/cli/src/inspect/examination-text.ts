@@ -13,33 +13,49 @@ const HEADINGS: Readonly<Record<Component, string>> = {
 
 const RESULTS = ['fail', 'warn', 'pass'] as const;
 
+/** One finding, as each of the pipelines that share it has it. Only their remedies can differ, by naming the pipeline. */
+type Shared = readonly [Owned, ...Owned[]];
+type Owned = ComponentFinding & { readonly pipeline: string };
+
 /**
- * Prints one line per check, grouped by component, with failures first. Warnings and failures also get their reason.
+ * Prints the failures and warnings with their reasons and remedies, by component. A finding that several pipelines share is printed
+ * once, under all their names.
  *
- * @param onlyProblems omits the checks that passed
+ * @param verbose also lists the checks that passed
  */
 export function examinationText(
-  { pipeline, findings }: Examination,
+  examinations: readonly Examination[],
   colors: Ansis,
-  onlyProblems = false,
+  verbose = false,
 ): string {
-  const shown = findings.filter(({ result }) => !onlyProblems || result !== 'pass');
-  const widest = Math.max(0, ...shown.map(({ check }) => check.length));
-  const parts = COMPONENTS.flatMap((place) => {
-    const here = shown.filter((finding) => finding.place === place);
-    if (here.length === 0) return [];
-    const lines = RESULTS.flatMap((result) => here.filter((finding) => finding.result === result));
-    return [`  ${HEADINGS[place]}\n`, ...lines.map((finding) => findingText(finding, widest, colors))];
-  });
-  const nothing = findings.length === 0 ? '  nothing to check\n' : '  no problems found\n';
-  return [`${colors.bold(printable(pipeline))}\n`, ...(parts.length === 0 ? [nothing] : parts)].join('');
+  const shown = examinations
+    .flatMap(({ pipeline, findings }) => findings.map((finding) => ({ ...finding, pipeline })))
+    .filter(({ result }) => verbose || result !== 'pass');
+  const shared = Map.groupBy(shown, ({ place, check, result, found, why }) =>
+    [place, check, result, found, why].join('\n'),
+  ).values() as Iterable<Owned[]> as Iterable<Shared>;
+  const sections = Map.groupBy(shared, (all) => [...new Set(all.map(({ pipeline }) => pipeline))].join(', '));
+  return [...sections]
+    .map(([names, findings]) => `${colors.bold(printable(names))}\n${sectionText(findings, colors)}`)
+    .join('\n');
 }
 
-function findingText(finding: ComponentFinding, widest: number, colors: Ansis): string {
-  const { check, result, found, why, remedy } = finding;
-  const line = `    ${mark(finding, colors)}  ${printable(check.padEnd(widest))}  ${printable(found)}\n`;
+function sectionText(findings: readonly Shared[], colors: Ansis): string {
+  const widest = Math.max(...findings.map(([{ check }]) => check.length));
+  return COMPONENTS.flatMap((place) => {
+    const here = RESULTS.flatMap((result) =>
+      findings.filter(([one]) => one.place === place && one.result === result),
+    );
+    const lines = here.map((finding) => findingText(finding, widest, colors));
+    return here.length === 0 ? [] : [`  ${HEADINGS[place]}\n`, ...lines];
+  }).join('');
+}
+
+function findingText(shared: Shared, widest: number, colors: Ansis): string {
+  const [{ check, result, found, why }] = shared;
+  const line = `    ${mark(result, colors)}  ${printable(check.padEnd(widest))}  ${printable(found)}\n`;
   const reason = result === 'pass' ? '' : `          ${printable(why)}\n`;
-  const steps = remedy === null ? [] : printableLines(remedy);
+  const steps = [...new Set(shared.flatMap(({ remedy }) => remedy ?? []))].flatMap(printableLines);
   return line + reason + steps.map((step) => `          ${colors.bold(step)}\n`).join('');
 }
 
@@ -51,7 +67,7 @@ export function summaryText(examinations: readonly Examination[]): string {
   return `${RESULTS.map(count).join(', ')}\n`;
 }
 
-function mark({ result }: Finding, colors: Ansis): string {
+function mark(result: Finding['result'], colors: Ansis): string {
   const colour = { pass: colors.green, warn: colors.yellow, fail: colors.red }[result];
   return colour(result);
 }

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandRunner } from '../../command-kit/runner.js';
@@ -19,29 +19,24 @@ Exit codes:
   2    invalid arguments or config
 `;
 
-interface DoctorOptions extends PipelineFlags {
-  readonly onlyProblems?: true;
-}
-
 export function addDoctor(program: Command, runner: CommandRunner): void {
-  withJson(withPipeline(program.command('doctor')))
-    .option('--only-problems', 'show only warnings and failures')
+  withJson(withPipeline(program.command('doctor'), 'also list the checks that passed'))
+    // It is the default now, and scripts still pass it.
+    .addOption(new Option('--only-problems').hideHelp())
     .description('check server settings and privileges, and suggest fixes')
     .addHelpText('after', HELP)
-    .action((options: DoctorOptions) =>
+    .action((options: PipelineFlags) =>
       runner.run(
         options,
         { allPipelines: true, keepLogLevel: true, checksEnvironment: true },
         async ({ streams }, pipelines) => {
           const examinations = await examineAll(pipelines);
-          const colors = colorsFor(streams.stdout);
-          const onlyProblems = options.onlyProblems === true;
-          const texts = examinations.map((one) => examinationText(one, colors, onlyProblems));
+          const text = examinationText(examinations, colorsFor(streams.stdout), options.verbose);
           await written(
             styled(streams.stdout),
             options.json === true
               ? json({ pipelines: examinations })
-              : `${texts.join('\n')}\n${summaryText(examinations)}`,
+              : `${text}${text && '\n'}${summaryText(examinations)}`,
           );
           const failed = examinations.some(({ findings }) =>
             findings.some(({ result }) => result === 'fail'),
