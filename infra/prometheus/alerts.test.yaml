@@ -276,7 +276,7 @@ tests:
           - exp_labels: { severity: critical, pipeline: mail }
             exp_annotations:
               summary: The circuit breaker of mail is open
-              description: The destination is failing. Events wait in the log, and delivery resumes when it recovers.
+              description: Handler calls keep failing, in an outage or from a bug. Events wait in the log. Run `strandline status` for the cause.
       - eval_time: 7m
         alertname: StrandlineGroupsFailing
         exp_alerts:

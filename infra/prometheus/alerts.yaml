@@ -88,7 +88,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The circuit breaker of {{ $labels.pipeline }} is open
-          description: The destination is failing. Events wait in the log, and delivery resumes when it recovers.
+          description: Handler calls keep failing, in an outage or from a bug. Events wait in the log. Run `strandline status` for the cause.
 
       # One hung call on a quiet outbox is left to the warning of the same name.
       - alert: StrandlineHungHandlers

@@ -11,12 +11,13 @@ import {
   type Offset,
   type PipelineOffsets,
   type Source,
+  type WaitingKey,
 } from '@strandline/core';
 import type { InstanceDetails } from '@strandline/pipeline';
 import { Ansis } from 'ansis';
 import { describe, expect, test } from 'vitest';
 import { fitted } from '../src/commands/status/fit.js';
-import { collectState } from '../src/inspect/collect.js';
+import { collectState, COUNTED_KEYS } from '../src/inspect/collect.js';
 import { reportOf, type StatusReport } from '../src/inspect/report.js';
 import { statusText } from '../src/commands/status/text.js';
 import { createDisplay, watch } from '../src/commands/status/watch.js';
@@ -111,6 +112,7 @@ interface World {
   readonly instances?: readonly InstanceReport[];
   readonly log?: () => Promise<LogState>;
   readonly replacedAt?: string;
+  readonly parked?: readonly WaitingKey[];
 }
 
 async function reported(world: World = {}): Promise<StatusReport> {
@@ -125,11 +127,17 @@ async function reported(world: World = {}): Promise<StatusReport> {
     } as unknown as PipelineOffsets,
     source: { inspect: world.log ?? (() => Promise.resolve(log)) } as unknown as Source,
   });
-  return reportOf(await collectState(pipeline));
+  const { parked } = world;
+  const deadLetters = parked && {
+    counts: () => Promise.resolve({ keys: parked.length, waiting: parked.length, skipped: 0 }),
+    parkedKeys: () => Promise.resolve(parked.length),
+    waitingKeys: (_: unknown, limit: number) => Promise.resolve(parked.slice(0, limit)),
+  };
+  return reportOf(await collectState(Object.assign(pipeline, deadLetters && { deadLetters }), COUNTED_KEYS));
 }
 
-function text(report: StatusReport): string {
-  return statusText(report, new Ansis(0));
+function text(report: StatusReport, verbose = false): string {
+  return statusText(report, new Ansis(0), verbose);
 }
 
 const unreachable = Object.assign(new Error('Redis is unreachable. Start it.'), {
@@ -137,10 +145,57 @@ const unreachable = Object.assign(new Error('Redis is unreachable. Start it.'), 
   remedy: 'Start it.',
 });
 
+test('a healthy pipeline takes two lines', async () => {
+  const busy = { ...details, ignored: 2, hot: [{ key: '42', events: 8 }] };
+  const instances = [instance('a', 'running', { epoch: 3, details: busy }), instance('b', 'standby')];
+  expect(text(await reported({ instances })).split('\n')).toEqual([
+    'shop  running on host-a (pid 7) since 2026-01-01T00:00:00.000Z, 1 standby',
+    '  lag 0 events, 0 s; 9 events succeeded, 2 ignored since the takeover',
+    '',
+  ]);
+});
+
+describe('stuck keys', () => {
+  const error = (message: string): WaitingKey['error'] & object => ({ name: 'Error', code: null, message });
+  const headings = async (count: number, own: Partial<InstanceDetails> = {}): Promise<string[]> => {
+    const parked = Array.from({ length: count }, (_, n) => ({
+      key: String(n),
+      reason: 'failed',
+      error: error(n < 190 ? `no template for order ${String(n)}` : 'no address'),
+      releaseAt: null,
+    }));
+    const instances = [instance('a', 'running', { epoch: 3, details: { ...details, ...own } })];
+    const report = await reported({ instances, parked });
+    expect(report.stuckKeys).toHaveLength(10);
+    return text(report).match(/^ {2}(?:key |\(and ).*/gm) ?? [];
+  };
+
+  test('are grouped by cause, also by one that the first ten lack', async () => {
+    expect(await headings(200)).toEqual([
+      '  key 0 (parked), and 189 more with this cause: 1, 2, 3, …',
+      '  key 190 (parked), and 9 more with this cause: 191, 192, 193, …',
+    ]);
+  });
+
+  test('that were not examined are not ascribed to a cause', async () => {
+    expect(await headings(COUNTED_KEYS + 7)).toEqual([
+      '  key 190 (parked), and at least 4809 more with this cause: 191, 192, 193, …',
+      '  key 0 (parked), and at least 189 more with this cause: 1, 2, 3, …',
+      '  (and 7 more parked keys: `strandline dead-letters list --pipeline shop`)',
+    ]);
+    const one = { state: 'halted', events: 1, attempt: 3, age: 9, nextTryIn: null, error: error('no') };
+    const failing = Array.from({ length: 10 }, (_, n) => ({ ...one, key: String(n) }));
+    expect(await headings(0, { failing, halted: 200 })).toEqual([
+      '  key 0 (halted), and at least 9 more with this cause: 1, 2, 3, …',
+      '  (and 190 more halted keys: the console lists them)',
+    ]);
+  });
+});
+
 test('the busiest keys are listed', async () => {
   const listing = async (key: string): Promise<string> => {
     const owner = instance('a', 'running', { epoch: 3, details: { ...details, hot: [{ key, events: 82 }] } });
-    return text(await reported({ instances: [owner] }));
+    return text(await reported({ instances: [owner] }), true);
   };
   expect(await listing('42')).toMatch(/hottest:\n +42 +82 events/);
 });
@@ -172,12 +227,12 @@ describe('a partitioned log', () => {
     expect(report.owners.map(({ id }) => id)).toEqual(['a', 'b']);
     expect(report.owner?.id).toBe('a');
     expect(report.lag).toMatchObject({ events: 9, moreEvents: false, bytes: null });
-    expect(text(report)).toContain('shop  running in 2 processes\n');
-    expect(text(report)).toContain('partitions 0-1, 3: host-a (pid 7)');
-    expect(text(report)).toContain('partition 2: host-b (pid 7)');
+    expect(text(report)).toContain('shop  running in 2 processes, 1 standby\n');
+    expect(text(report, true)).toContain('partitions 0-1, 3: host-a (pid 7)');
+    expect(text(report, true)).toContain('partition 2: host-b (pid 7)');
     expect(text(report)).toMatch(/lag +9 events, /);
-    expect(text(report)).toContain('5 records to read');
-    expect(text(report)).toContain('4 events of 4 keys');
+    expect(text(report, true)).toContain('5 records to read');
+    expect(text(report, true)).toContain('4 events of 4 keys');
   });
 
   test('reports a problem if a partition has no owner', async () => {
@@ -208,10 +263,9 @@ describe('pauses and holds', () => {
     ]);
     expect(report).toMatchObject({ pausedBy: order, heldKeys: { count: 12 } });
     expect(text(report)).toMatch(
-      /key key 9 \(held\)\n.*ann@shop-1 has held it since 2026\S+ the bank has called\n.* No\n.*keys release 'key 9' --pipeline shop`\n/,
+      /key key 0 \(held\), and 11 more with this cause: key 1, key 2, key 3, …\n.*ann@shop-1 has held it since 2026\S+ the bank has called\n.* No\n.*keys release 'key 0' --pipeline shop`\n/,
     );
-    expect(text(report)).toContain('(and 2 more held keys: `strandline keys list --pipeline shop`)');
-    expect(text(report)).toContain('0 waiting, 0 retrying, 2 held');
+    expect(text(report, true)).toContain('0 waiting, 0 retrying, 2 held');
   });
 
   test("are distinguished from a replay's hold", async () => {
@@ -249,18 +303,19 @@ describe('pruning', () => {
     error: null,
     heldBack: [{ who: 'pipeline mails', why: 'it has not settled\u001b[31m them' }],
   };
-  const shown = async (parts: Partial<typeof prune>): Promise<string> =>
+  const shown = async (parts: Partial<typeof prune>, verbose = false): Promise<string> =>
     text(
       await reported({
         instances: [
           instance('a', 'running', { epoch: 3, details: { ...details, prune: { ...prune, ...parts } } }),
         ],
       }),
+      verbose,
     );
 
   test('shows what holds rows back, without reporting a problem', async () => {
     const said = await shown({});
-    expect(said).toContain(
+    expect(await shown({}, true)).toContain(
       'public.outbox: waiting for pipelines to settle old rows, 12000 rows deleted, 1 partition dropped, 7 old rows ' +
         'held back, oldest from 2026-01-01T00:00:00.000Z\n',
     );
@@ -269,7 +324,7 @@ describe('pruning', () => {
   });
 
   test('shows why it pauses, and its last error', async () => {
-    expect(await shown({ state: 'deleting', paused: '40 sessions are at work' })).toContain(
+    expect(await shown({ state: 'deleting', paused: '40 sessions are at work' }, true)).toContain(
       'public.outbox: deleting, 12000 rows deleted, 1 partition dropped, 7 old rows held back, ' +
         'oldest from 2026-01-01T00:00:00.000Z, pausing: 40 sessions are at work',
     );
@@ -280,7 +335,7 @@ describe('pruning', () => {
 
   test('is omitted if the pipeline does not prune', async () => {
     const report = await reported({ instances: [instance('a', 'running', { epoch: 3, details })] });
-    expect(text(report)).not.toContain('prune');
+    expect(text(report, true)).not.toContain('prune');
   });
 });
 
@@ -334,9 +389,7 @@ describe('the owner', () => {
     });
     expect(report.owner?.details).toBeNull();
     expect(report.problems).toHaveLength(1);
-    expect(text(report)).toContain(
-      'shop  running on host-a (pid 7) since 2026-01-01T00:00:00.000Z, epoch 3\n',
-    );
+    expect(text(report)).toContain('shop  running on host-a (pid 7) since 2026-01-01T00:00:00.000Z\n');
   });
 });
 
@@ -355,10 +408,10 @@ describe('lag', () => {
     };
     const report = await reported({ instances: [instance('a', 'running', { epoch: 3, details: busy })] });
     expect(report.lag).toEqual({ events: 10_000, moreEvents: true, bytes: 400, seconds: 75 });
-    expect(text(report)).toContain(
+    expect(text(report, true)).toContain(
       '10000 events or more, 400 B of log, 1 min 15 s, 8.0 KiB retained by the server\n',
     );
-    expect(text(report)).toContain('the window is full of unsettled events');
+    expect(text(report, true)).toContain('the window is full of unsettled events');
   });
 
   test('is zero if the owner reports no bytes and the offset is at the end of the log', async () => {
@@ -473,7 +526,7 @@ describe("a failure's remedy", () => {
   });
 
   test('keeps its rows in a low terminal, or is left out whole', async () => {
-    const whole = text(await reported({ instances: [failed('a', 5)] }));
+    const whole = text(await reported({ instances: [failed('a', 5)] }), true);
     expect(fitted(whole, 7, 200)).toMatch(
       /^shop .*\n {2}! the pipeline failed.*\n.*\n.*2 undelivered events\.\n {2}! no process.*\n…/,
     );
@@ -495,8 +548,8 @@ describe('unreachable servers', () => {
     expect(report.problems).toEqual([
       'cannot query the offset store: OFFSETS_UNAVAILABLE: Redis is unreachable. Start it.',
     ]);
-    expect(text(report)).toMatch(/saved +unknown\n/);
-    expect(text(report)).toContain('8.0 KiB retained by the server');
+    expect(text(report, true)).toMatch(/saved +unknown\n/);
+    expect(text(report, true)).toContain('8.0 KiB retained by the server');
   });
 
   test('without the reports, it says that it cannot know, and where to ask', async () => {
@@ -516,7 +569,7 @@ describe('unreachable servers', () => {
       'cannot query the source: Error: connect postgres://***@db/shop. Run `strandline doctor --pipeline shop`',
     ]);
     expect(text(report)).toContain('shop  running on host-a');
-    expect(text(report)).toContain('0 events, bytes unknown, 0 s\n');
+    expect(text(report, true)).toContain('0 events, bytes unknown, 0 s\n');
   });
 });
 
@@ -551,7 +604,7 @@ describe('obstacles to delivery', () => {
 
   test('slow, failing, hot and parked keys are listed, with control characters escaped', async () => {
     const report = await reported({ instances: [instance('a', 'running', { epoch: 3, details: notable })] });
-    const shown = text(report);
+    const shown = text(report, true);
     expect(shown).toContain(
       '6 events of 4 keys, 2 keys in flight (1 stuck), 0 waiting, 1 retrying, 1 halted\n',
     );
@@ -605,7 +658,7 @@ describe('the dead-letter table', () => {
       letters: { keys: 2, waiting: 10, skipped: 1 },
       offset: { age: 60 },
     });
-    expect(text(report)).toMatch(
+    expect(text(report, true)).toMatch(
       /stored +10 dead letters waiting in 2 keys, 1 skipped event, 1 key being delivered\n/,
     );
   });
@@ -620,8 +673,8 @@ describe('the dead-letter table', () => {
       expect.stringContaining('2 keys parked'),
       expect.stringContaining('32 handlers hung'),
     ]);
-    expect(text(report)).toMatch(/events +9 succeeded, 10 parked, 0 skipped/);
-    expect(text(report)).toMatch(/breaker +open since noon, next probe at one/);
+    expect(text(report)).toMatch(/9 events succeeded, 10 parked since/);
+    expect(text(report, true)).toMatch(/breaker +open since noon, next probe at one/);
   });
 
   test('is reported when unreachable, and the owner supplies the number of parked keys', () => {
@@ -633,7 +686,7 @@ describe('the dead-letter table', () => {
       'cannot query the dead-letter table: LETTERS_UNAVAILABLE: It is unreachable. Run `strandline doctor --pipeline shop`',
       expect.stringMatching(/^1 key parked/),
     ]);
-    expect(text(report)).toMatch(/stored +1 key parked, 1 key being delivered\n/);
+    expect(text(report, true)).toMatch(/stored +1 key parked, 1 key being delivered\n/);
   });
 
   test('is not called the offset store when the pause cannot be read from it', () => {
@@ -696,7 +749,7 @@ test('an outage is printed as one problem, and JSON keeps its consequences', asy
   expect(text(report)).not.toContain('victim');
   expect(text(report).split('  ! ').slice(1)).toEqual([
     expect.stringMatching(
-      /^the destination is failing.*\n +Cause: TypeError: fetch failed; caused by ECONNREFUSED\n +No action needed here/,
+      /^handler calls keep failing.*\n +Cause: TypeError: fetch failed; caused by ECONNREFUSED\n +If the cause is an outage.* If it is a bug/,
     ),
   ]);
 });

@@ -229,7 +229,7 @@ export {
   type Blame,
 } from './pacing/rate-refusals.js';
 export { delayCeiling, isRetryable, type FailureCharge, type RetryPolicy } from './pacing/retry-policy.js';
-export { isSameError, shortError, type ShortError } from './errors/short-error.js';
+export { isSameError, shortError, wholeError, type ShortError } from './errors/short-error.js';
 export type { SourceBatch } from './ports/source/source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './ports/offsets/source-identity.js';
 export type {

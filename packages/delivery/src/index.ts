@@ -212,5 +212,5 @@ export { letterRecord, type LetterRecord } from './commands/letter-record.js';
 export { detailsOf, sortInstances, type Instance, type Instances } from './status/instances.js';
 export { shellWord } from '@strandline/core';
 export { deadLettersCommand, releaseCommand, rebuildCommand } from './support/key-commands.js';
-export { errorPattern } from './telemetry/error-pattern.js';
+export { causeOf } from './status/key-facts.js';
 export { errorWarning } from './support/warnings.js';

@@ -127,7 +127,7 @@ export type { CompleteRoutes, RouteOptions, Router, Routes, TypedEvent } from '.
 export { internalsOf, type PipelineInternals } from './api/internals.js';
 export {
   detailsOf,
-  errorPattern,
+  causeOf,
   commandsFor,
   deadLettersCommand,
   releaseCommand,

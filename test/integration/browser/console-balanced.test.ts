@@ -119,7 +119,7 @@ test.each([
 ])("the first screen has the owner's problems, rate, lag and worst groups %s", async (_, balance) => {
   await using opened = await signIn('overview', balance);
   const { page } = opened;
-  await panel(page, 'Problems').getByText('The destination is failing for 5 groups.').waitFor(SOON);
+  await panel(page, 'Problems').getByText('Handler calls keep failing for 5 groups.').waitFor(SOON);
   await expect.poll(() => fact(panel(page, 'Rate and lag'), 'Keys parked'), SOON).toBe('8');
   for (const name of ['Problems', 'Rate and lag', 'Groups with a backlog: 5']) {
     const { y = NaN, height = NaN } = (await panel(page, name).boundingBox()) ?? {};

@@ -358,7 +358,7 @@ test('shows the outage of one group as one problem, and lists the group', async 
   await own.outbox.insert([...keys, 'globex-1'].map((key) => ({ key })));
   await using opened = await openConsole(browser, admin.url);
   const { page } = opened;
-  await page.getByText('The destination is failing for 1 group.').waitFor(SOON);
+  await page.getByText('Handler calls keep failing for 1 group.').waitFor(SOON);
   const row = panel(page, 'Groups with a backlog: 1').getByRole('row').filter({ hasText: 'acme' });
   expect((await row.getByRole('cell').allTextContents()).slice(0, 3)).toEqual(['acme', 'outage', '40']);
   expect(await page.getByRole('listitem').filter({ hasText: 'acme-' }).count()).toBe(0);

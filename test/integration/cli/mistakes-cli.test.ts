@@ -39,7 +39,7 @@ test('status counts events by type, and notes a mistake without failing', async 
   await run.says('EVENT_TYPE_UNMATCHED');
   let status;
   await waitUntil('the report has all events', async () => {
-    status = await folder.ask(['status']);
+    status = await folder.ask(['status', '--verbose']);
     return status.stdout.includes('(no type)');
   });
   expect(status.stdout).toMatch(/OrderPaid +2 handled +0 filtered +0 ignored/);

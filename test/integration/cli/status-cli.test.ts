@@ -144,7 +144,7 @@ describe.each(['postgres', 'mysql'] as const)('strandline status on %s', (kind) 
       expect(busy.lag.bytes).toBeGreaterThan(0);
       expect(busy.lag.seconds).not.toBeNull();
 
-      const shown = await asks();
+      const shown = await asks('--verbose');
       expect(shown.code, shown.stderr).toBe(0);
       expect(shown.stdout).toMatch(
         new RegExp(`^orders {2}running on \\S+ \\(pid ${String(first.child.pid)}\\) since `),

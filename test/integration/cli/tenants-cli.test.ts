@@ -169,7 +169,12 @@ describe.each(sourceKinds)('%s', (kind) => {
       ...(kind === 'postgres' ? [] : ['nul\0']),
     ];
     const paste = async (command: RegExp): Promise<void> => {
-      const { stdout } = await shop.command('status', '--dotenv', shop.folder.file('.env.strandline'));
+      const { stdout } = await shop.command(
+        'status',
+        '--verbose',
+        '--dotenv',
+        shop.folder.file('.env.strandline'),
+      );
       const lines = stdout.match(command) ?? [];
       expect(lines, stdout).toHaveLength(keys.length);
       for (const line of lines) {

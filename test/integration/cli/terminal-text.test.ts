@@ -39,7 +39,7 @@ test("users' text stays text in results, errors and logs", { timeout: 240_000 },
     );
   };
   configure("'missing'");
-  await printed('doctor');
+  await printed('doctor', '--verbose');
   const failed = folder.start(['run'], { env });
   expect(await failed.exitCode()).toBe(1);
   expect(failed.stderr).not.toMatch(ACTIVE);
@@ -55,7 +55,7 @@ test("users' text stays text in results, errors and logs", { timeout: 240_000 },
   expect(listed.stdout).not.toMatch(ACTIVE);
   expect(JSON.parse(listed.stdout)).toMatchObject({ letters: [{ key: TEXT, type: TEXT }] });
   for (const args of [
-    ['status'],
+    ['status', '--verbose'],
     ['keys', 'release', TEXT],
     ['keys', 'hold', TEXT, '--note', TEXT],
     ['keys', 'list'],

@@ -49,7 +49,7 @@ test("examples/orders applies typed events in the schema of the application's UR
   await waitUntil('the second pipeline has caught up', async () => {
     const status = folder.start(['status', '--config', 'rebuild.config.ts'], { env });
     await status.exitCode();
-    return status.stdout.includes('caught up at');
+    return status.stdout.includes('caught up with');
   });
   await inShop(exampleFile('switch.sql'));
   await db.waitFor(

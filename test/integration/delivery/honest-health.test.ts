@@ -55,13 +55,13 @@ test.each<DatabaseKind>(['postgres', 'mysql', 'mariadb'])(
     expect((await fetch(`${admin.url}/livez`)).status).toBe(200);
     // The owner's report, which the command reads, is up to a second old.
     const status = await waitUntil('the report has the parked keys', async () => {
-      const answer = await folder.ask(['status']);
+      const answer = await folder.ask(['status', '--verbose']);
       return answer.stdout.includes('key bob (parked)') ? answer : null;
     });
     expect(status.code).toBe(1);
     expect(status.stdout).toContain('3 keys parked');
     const answers =
-      /key bob \(parked\)\n.*no account for bob in event 3\n +Resumes by itself: +No\n.*\n.*retry .*--key bob`/;
+      /key bob \(parked\).*\n.*no account for bob in event 3\n +Resumes by itself: +No\n.*\n.*retry .*--key bob`/;
     expect(status.stdout).toMatch(answers);
     const codes = [
       { code: 'NOTHING_SUCCEEDS', severity: 'critical' },

@@ -283,9 +283,9 @@ describe('a pipeline on a topic of Kafka', () => {
 
     // Processes are reported once a second.
     const status = await waitUntil('the report is new enough', async () => {
-      const { stdout } = await folder.ask(['status']);
+      const { stdout } = await folder.ask(['status', '--verbose']);
       return (
-        /streaming, 0 records to read\n +work +0 events.* 2 parked,.* key bad \(parked\)\n/s.test(stdout) &&
+        / 2 parked.* key bad \(parked\)\n.*streaming, 0 records to read\n +work +0 events/s.test(stdout) &&
         stdout
       );
     });
@@ -308,7 +308,8 @@ describe('a pipeline on a topic of Kafka', () => {
     expect(await says('bookmark', 'list')).toMatch(/^here .* 0:1 1:2$/m);
     const counted = await says('replay', '--from', 'here', '--dry-run');
     expect(counted).toContain('completed: 3 events of 3 keys would be handled');
-    expect(counted).toContain('after  0:1 1:2\nup to  0:2 1:4\n');
+    const range: unknown = JSON.parse(await says('replay', '--from', 'here', '--dry-run', '--json'));
+    expect(range).toMatchObject({ from: '0:1 1:2', to: '0:2 1:4' });
     const ofOne = await says('replay', '--from', '1:1', '--dry-run');
     expect(ofOne).toContain('completed: 3 events of 2 keys would be handled');
     const lines = (await says('tail', '--from', '1:1', '--limit', '2', '--payload')).split('\n');
@@ -318,7 +319,7 @@ describe('a pipeline on a topic of Kafka', () => {
     const letterLines = await says('dead-letters', 'list');
     expect(letterLines).toMatch(/^1 +bad .* failed +1 .*PermanentError: no stock$/m);
     expect(letterLines).toContain('shop: 2 dead letters waiting in 1 key, 0 skipped events\n');
-    const found = await says('doctor');
+    const found = await says('doctor', '--verbose');
     expect(found).toMatch(/pass {2}kafka-topic +\S+ with 2 partitions\n/);
     expect(found).toMatch(/pass {2}kafka-history /);
     expect(found).toMatch(

@@ -70,8 +70,8 @@ describe.each(sourceKinds)('on %s', (kind) => {
     await app.untilHandled(16, 17);
     expect(pipeline.status()).toMatchObject({ repairs: 2, lastRepair: { rows: 6 } });
     const shown = await waitUntil('the owner has reported', async () => {
-      const { stdout } = await app.command('status');
-      return stdout.includes('repairs') ? stdout : null;
+      const { stdout } = await app.command('status --verbose');
+      return /repairs +2/.test(stdout) ? stdout : null;
     });
     expect(shown).toMatch(/repairs +2, the last at .*: 6 rows after (PG_SLOT_MISSING|MYSQL_PURGED)/);
     expect((await app.command('status --json')).stdout).toContain('GAP_REPAIRED');

@@ -193,7 +193,7 @@ class Shop {
   /** Checks that a start asks, and that neither it nor status changes an offset. Resolves with the offsets. */
   async expectQuestion(command = 'verify --repair'): Promise<Record<string, unknown>> {
     const before = await this.stored();
-    const { stdout } = await this.ask('status', '--pipeline', 'orders');
+    const { stdout } = await this.ask('status', '--verbose', '--pipeline', 'orders');
     expect(stdout).toMatch(/saved +for another database: .*epoch/);
     expect(stdout.replaceAll(/\s+/g, ' ')).toContain(`run \`strandline ${command} --pipeline orders\``);
     await this.each((pipeline) =>

@@ -83,7 +83,7 @@ export function verdictOf(pipeline: PipelineResponse): {
   if (hasOutage(pipeline))
     return {
       tone: worst?.severity === 'critical' ? 'bad' : 'warn',
-      text: `${isPartial ? 'Some groups are waiting' : 'Waiting'} for an outage to end${others.length === 0 ? '' : `; ${amount(others.length, 'other problem needs', 'other problems need')} attention`}`,
+      text: `${isPartial ? 'Some groups are waiting' : 'Waiting'} for calls to succeed again${others.length === 0 ? '' : `; ${amount(others.length, 'other problem needs', 'other problems need')} attention`}`,
     };
   if (worst !== undefined)
     return { tone: 'warn', text: `${amount(problems.length, 'problem needs', 'problems need')} attention` };

@@ -1,8 +1,8 @@
 import type { Remedy } from '@strandline/core';
 import { withDeadline } from '@strandline/core/timing';
 import {
+  causeOf,
   commandsFor,
-  errorPattern,
   isSameKey,
   KeyExplainer,
   type KeyActions,
@@ -86,13 +86,7 @@ export async function stuckKeysOf(
   const failing = all.length === 0 ? null : await pipeline.strands({ sort: 'failing' }).catch(() => null);
   const keys = all.map((one) => {
     const strand = failing?.strands.find(({ key }) => isSameKey(key, one.key)) ?? null;
-    // Keys, ids and numbers of attempts do not make another cause.
-    const cause = [
-      one.state,
-      errorPattern(one.why.replace('failed once', 'failed 1 times'), [one.key]),
-      one.action,
-    ].join('\n');
-    return { ...one, key: strand?.key ?? one.key, strand, cause };
+    return { ...one, key: strand?.key ?? one.key, strand, cause: `${causeOf(one)}\n${one.action}` };
   });
   return { keys, more: all.length >= SAMPLED_KEYS };
 }

@@ -131,9 +131,9 @@ describe('the overview', () => {
     [having(['KEYS_CATCHING_UP', 'info']), 'good', 'All events'],
     [having(['PAUSED', 'warning']), 'warn', 'Paused by an operator'],
     [having(['KEYS_PARKED', 'warning'], ['KEYS_HELD', 'warning']), 'warn', '2 problems need attention'],
-    [having(['BREAKER_OPEN', 'critical']), 'bad', 'Waiting for an outage to end'],
+    [having(['BREAKER_OPEN', 'critical']), 'bad', 'Waiting for calls to succeed again'],
     [having(['GROUPS_FAILING', 'warning']), 'warn', 'Some groups are waiting'],
-    [having(['THROTTLED', 'info']), 'warn', 'Waiting for an outage to end'],
+    [having(['THROTTLED', 'info']), 'warn', 'Waiting for calls to succeed again'],
     [
       having(['BREAKER_OPEN', 'warning'], ['KEYS_HELD', 'warning']),
       'warn',

@@ -21,6 +21,9 @@ const OFFSETS_TIMEOUT = 8_000;
 /** Milliseconds. A start may watch the offset for eight seconds before its other checks. */
 const START_TIMEOUT = 20_000;
 
+/** The most waiting keys whose causes `status` counts. It says how many it has left out. */
+export const COUNTED_KEYS = 5_000;
+
 /** The state of a pipeline as its stores and its source report it. */
 export interface PipelineSnapshot {
   readonly pipeline: string;
@@ -46,7 +49,7 @@ export interface PipelineSnapshot {
 }
 
 /** Queries the offset store, the source and the dead-letter table concurrently. Read-only. */
-export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot> {
+export async function collectState(pipeline: Pipeline, waitingKeys?: number): Promise<PipelineSnapshot> {
   const { name, offsets, source, deadLetters } = pipeline;
   const [offset, instances, bookmarks, controls, log, letters, parked, waiting, standing] = await Promise.all(
     [
@@ -57,7 +60,7 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
       query((signal) => source.inspect({ pipeline: name, signal, log: createLog('silent') })),
       deadLetters === null ? null : query(() => deadLetters.counts()),
       query(async () => deadLetters?.parkedKeys()),
-      query(async () => deadLetters?.waitingKeys()),
+      query(async () => deadLetters?.waitingKeys(undefined, waitingKeys)),
       query(async () => internalsOf(pipeline)?.standing?.(), START_TIMEOUT),
     ],
   );
@@ -83,7 +86,7 @@ export async function collectState(pipeline: Pipeline): Promise<PipelineSnapshot
 
 /** For `status`: also finds out whether a stopped pipeline could start. */
 export async function collectStatus(pipeline: Pipeline): Promise<PipelineSnapshot> {
-  const state = await withoutUnmadeTables(pipeline, await collectState(pipeline));
+  const state = await withoutUnmadeTables(pipeline, await collectState(pipeline, COUNTED_KEYS));
   const isActive = valueOf(state.instances)?.some((one) => ['running', 'standby'].includes(one.state));
   const isDown = 'error' in state.log && state.log.error.code?.endsWith('_UNREACHABLE') === true;
   const isStopped = isActive === false && !isDown && valueOf(state.log)?.isOwned !== true;

@@ -1,6 +1,7 @@
 import { pasteable, type DeadLetterCounts, type HeldKey, type Order } from '@strandline/core';
 import {
   besideActions,
+  causeOf,
   commandsFor,
   detailsOf,
   KeyExplainer,
@@ -17,12 +18,13 @@ import {
 } from '@strandline/pipeline';
 import { failuresOf } from './failures.js';
 import { hasReleasedKeys, lagOf, type Lag } from './lag.js';
-import type { PipelineSnapshot } from './collect.js';
+import { COUNTED_KEYS, type PipelineSnapshot } from './collect.js';
 import { valueOf, type QueryResult, type FailedQuery } from './query.js';
 import { storeFactsOf } from './store-facts.js';
 import { withStartCause } from './one-cause.js';
 
-const MAX_LISTED_HOLDS = 10;
+/** The most keys in one list. */
+const LISTED_KEYS = 10;
 
 /** The status of one pipeline. `--json` prints this object. Unknown values are null. */
 export interface StatusReport extends Instances {
@@ -62,6 +64,14 @@ export interface StatusReport extends Instances {
   readonly unasked: readonly FailedQuery[];
   /** A sample of the keys that are stuck for a reason of their own. */
   readonly stuckKeys: readonly StuckKey[];
+  /**
+   * The stuck keys by cause, the most frequent first: the answers for one key, the number of keys, and a few of the others. It counts
+   * up to 5,000 stored keys, as many held ones, and the ten failing keys that the owner reports.
+   */
+  readonly stuckCauses: readonly (StuckKey & {
+    readonly count: number;
+    readonly others: readonly string[];
+  })[];
   /** All problems with their codes, the worst first. */
   readonly problemDetails: readonly Problem[];
   /** The critical problems and warnings, as sentences. Any of them makes the exit code 1. */
@@ -101,7 +111,7 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
     pausedBy: controls?.paused ?? null,
     heldKeys: holds && {
       count: holds.operators.length,
-      first: holds.operators.slice(0, MAX_LISTED_HOLDS).map((one) => ({ ...one, key: shortKey(one.key) })),
+      first: holds.operators.slice(0, LISTED_KEYS).map((one) => ({ ...one, key: shortKey(one.key) })),
     },
     replayHolds:
       holds?.replays.map((one) => ({
@@ -143,13 +153,27 @@ export function reportOf(snapshot: PipelineSnapshot): StatusReport {
   });
   const isStopped = found.some(({ code }) => code === 'NO_OWNER');
   const sources = { details, isStopped, controls, stored: snapshot.stored ?? null, now: at };
-  const waits = new KeyExplainer(sources, commandsFor(pipeline)).stuck();
-  const stuckKeys = besideActions(waits, found).map((one) => ({ ...one, key: shortKey(one.key) }));
+  const waits = new KeyExplainer(sources, commandsFor(pipeline)).stuck(COUNTED_KEYS);
+  const stuck = besideActions(waits, found);
   const problemDetails = besideActions(found, waits);
   const problems = problemDetails
     .filter(({ severity }) => severity !== 'info')
     .map(({ message, action }) => `${message.replace(/\.$/, '')}. ${action}`);
-  return { ...rest, stuckKeys, problemDetails, problems };
+  return { ...rest, ...summaryOf(stuck), problemDetails, problems };
+}
+
+function summaryOf(stuck: readonly StuckKey[]): Pick<StatusReport, 'stuckKeys' | 'stuckCauses'> {
+  const short = (one: StuckKey): StuckKey => ({ ...one, key: shortKey(one.key) });
+  const states = Map.groupBy(stuck, ({ state }) => state).values();
+  const sample = new Set(states.flatMap((keys) => keys.slice(0, LISTED_KEYS)));
+  const causes = [...Map.groupBy(stuck, causeOf).values()].flatMap(([first, ...more]) => {
+    const others = more.slice(0, LISTED_KEYS - 1).map(({ key }) => shortKey(key));
+    return first === undefined ? [] : { ...short(first), count: more.length + 1, others };
+  });
+  return {
+    stuckKeys: stuck.filter((one) => sample.has(one)).map(short),
+    stuckCauses: causes.sort((a, b) => b.count - a.count),
+  };
 }
 
 /** A process may run on another machine, with other paths in `--config` and `--dotenv`. */

@@ -2,7 +2,7 @@ import {
   PAGE_BYTES,
   pagesOf,
   requireDuration,
-  shortError,
+  wholeError,
   withoutCredentials,
   type DeadLetter,
   type DeadLetterCounts,
@@ -66,10 +66,10 @@ export interface DeadLetterClient {
   /** The number of keys that wait for an operator or a scheduled retry. Keys that are released or overflowing do not count. */
   parkedKeys(): Promise<number>;
   /**
-   * Why and until when these keys have waiting dead letters. Without `keys`, ten keys of each partition, those that wait for
-   * an operator first.
+   * Why and until when these keys have waiting dead letters. Without `keys`, up to `limit` keys of each partition, by
+   * default ten, those that wait for an operator first.
    */
-  waitingKeys(keys?: readonly string[]): Promise<readonly WaitingKey[]>;
+  waitingKeys(keys?: readonly string[], limit?: number): Promise<readonly WaitingKey[]>;
   /** Says which keys and how many events an action would change, and changes nothing. Throws `PIPELINE_CONTROL`. */
   plan(request: DeadLetterRequest): Promise<DeadLetterPlan>;
   /**
@@ -163,11 +163,11 @@ export class DeadLetterOperations implements DeadLetterClient {
     return sum(await this.query((overview, name) => overview.parkedKeys(name)));
   }
 
-  async waitingKeys(keys?: readonly string[]): Promise<readonly WaitingKey[]> {
+  async waitingKeys(keys?: readonly string[], limit = LISTED_KEYS): Promise<readonly WaitingKey[]> {
     if (keys?.length === 0) return [];
     const found = await this.#each(
       (client, name) =>
-        client.overview?.waitingKeys?.(name, keys ?? null, keys?.length ?? LISTED_KEYS) ??
+        client.overview?.waitingKeys?.(name, keys ?? null, keys?.length ?? limit) ??
         listedKeys(client, name, keys),
     );
     return found.flat().map((one) => ({ ...one, error: shownError(one) }));
@@ -332,8 +332,8 @@ function filterOf({ olderThan, group: _group, ...rest }: DeadLetterQuery): DeadL
 /** A handler's message can be long, and may quote a URL with a password. That of an undeliverable row is ours, and ends with its remedy. */
 function shownError({ reason, error }: WaitingKey): WaitingKey['error'] {
   if (error === null) return null;
-  const short = shortError(Object.assign(new Error(), error));
+  const shown = wholeError(Object.assign(new Error(), error));
   return reason === 'undeliverable'
-    ? { ...short, message: withoutCredentials(error.message.split('\n')[0] ?? '') }
-    : short;
+    ? { ...shown, message: withoutCredentials(error.message.split('\n')[0] ?? '') }
+    : shown;
 }

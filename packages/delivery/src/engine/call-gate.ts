@@ -5,6 +5,7 @@ import {
   isRetryable,
   isSameError,
   shortError,
+  wholeError,
   type ShortError,
   type FailureCharge,
   type Group,
@@ -102,8 +103,8 @@ export class CallGate {
   /** Null unless there is an outage. Keys that fail alone are probes too, but their errors are not its cause. */
   get outageError(): ShortError | null {
     if (this.isPaused || this.#wasThrottled)
-      return this.#outageError === undefined ? this.status().lastError : shortError(this.#outageError);
-    return this.awaitsInbox && this.#inboxError !== undefined ? shortError(this.#inboxError) : null;
+      return this.#outageError === undefined ? this.status().lastError : wholeError(this.#outageError);
+    return this.awaitsInbox && this.#inboxError !== undefined ? wholeError(this.#inboxError) : null;
   }
 
   /**

@@ -1,7 +1,7 @@
 import {
   CircuitBreaker,
   Ramp,
-  shortError,
+  wholeError,
   type FailingHead,
   type Group,
   type Logger,
@@ -152,7 +152,7 @@ export class Destination {
     const wasOpen = this.isOpen;
     const excused = this.#breaker?.failed(call, key, head, performance.now(), mayOpen) ?? false;
     if (!this.isOpen) return excused;
-    this.#lastError = shortError(error);
+    this.#lastError = wholeError(error);
     if (!wasOpen) {
       this.#openings += 1;
       this.#since = Date.now();

@@ -38,7 +38,7 @@ export function* groupProblems(groups: Groups, withNames: boolean, givesUp: bool
     const which = some(failing + hanging, ({ state, error }) => state === 'outage' || error !== null);
     yield problem(
       'GROUPS_FAILING',
-      `the destination is failing for ${which}`,
+      `handler calls keep failing for ${which}`,
       givesUp ? { action: FIX_IN_TIME } : {},
     );
   }

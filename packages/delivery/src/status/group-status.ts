@@ -1,4 +1,4 @@
-import { shortError, type Group, type ShortError } from '@strandline/core';
+import { wholeError, type Group, type ShortError } from '@strandline/core';
 import type { SessionView } from '../session/view.js';
 import { canonicalKey } from '../support/short-key.js';
 import { TopN } from '../support/top-n.js';
@@ -81,7 +81,7 @@ export function groupsOf(session: SessionView | null): { readonly groups?: Group
   const oldest = top([...candidates], (backlog) => -Date.parse(oldestCommitOf(backlog)));
   const listed = [...new Set([...waiting, ...top(all, sizeOf), ...oldest])]
     .sort((a, b) => sizeOf(b) - sizeOf(a))
-    .map((backlog) => statusOf(backlog, session));
+    .map((backlog) => statusOf(backlog, session, Math.min(LISTED_GROUPS, failing.length + hanging.length)));
   const starving = starvingGroups(session).length;
   return {
     groups: {
@@ -115,12 +115,14 @@ function top(backlogs: readonly Backlog[], weightOf: (backlog: Backlog) => numbe
   return heaviest.items;
 }
 
-function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
+/** @param errors how many groups of the list have one */
+function statusOf(backlog: Backlog, { dispatcher }: SessionView, errors: number): GroupStatus {
   const { name, group, storedEvents } = backlog;
   const destination = dispatcher.gate.groups?.destinationOf(group);
   const isOutage = destination?.isOpen === true;
   const isLimited = group?.waits === true && group.hasReady;
   const timeout = group?.trouble === 'hanging' ? dispatcher.gate.groups?.troubles.errorOf(group) : undefined;
+  const error = isOutage ? Object.assign(new Error(), destination.status().lastError) : timeout;
   return {
     group: canonicalKey(name),
     state: isOutage
@@ -134,7 +136,7 @@ function statusOf(backlog: Backlog, { dispatcher }: SessionView): GroupStatus {
     storedEvents,
     running: group?.running ?? 0,
     oldestCommit: oldestCommitOf(backlog),
-    error: isOutage ? destination.status().lastError : timeout === undefined ? null : shortError(timeout),
+    error: error === undefined ? null : wholeError(error, Math.max(1, errors)),
     throttledUntil: destination?.status().throttledUntil ?? null,
   };
 }

@@ -1,6 +1,7 @@
 import type { Controls, WaitingKey } from '@strandline/core';
 import { splitHolds, type ReplayHoldView } from '../state/replay-holds.js';
 import { canonicalKey } from '../support/short-key.js';
+import { errorPattern } from '../telemetry/error-pattern.js';
 import { HUNG_AFTER } from '../telemetry/hung-calls.js';
 import type { InstanceDetails } from './instance-details.js';
 import { waitOf, type KeyActions, type KeyFacts, type KeyWait, type LiveFacts } from './key-wait.js';
@@ -25,6 +26,12 @@ export type ActionsFor = (key: string, hold: string) => KeyActions;
 
 export interface StuckKey extends KeyWait {
   readonly key: string;
+}
+
+/** Equal for keys that wait for the same reason. Keys, ids and numbers of attempts do not make another cause. */
+export function causeOf({ key, state, why, resumesByItself }: StuckKey): string {
+  const reason = errorPattern(why.replace('failed once', 'failed 1 times'), [key]);
+  return [state, reason, resumesByItself].join('\n');
 }
 
 /** Gathers each key's facts from the owner's report, the holds and the dead-letter table, and has `waitOf` word them. */
@@ -63,8 +70,10 @@ export class KeyExplainer {
   /**
    * A sample of the keys that are stuck for a reason of their own, those that need a person first. Keys that only wait for
    * an outage or a pause are left to its problem.
+   *
+   * @param holds the most held keys to include
    */
-  stuck(): StuckKey[] {
+  stuck(holds = LISTED_KEYS): StuckKey[] {
     const { details, controls, stored } = this.#sources;
     // A report may have digests in place of keys. The holds have the real names.
     const reported = this.#reported.filter(([, { state }]) => state !== 'held' || controls === null);
@@ -72,8 +81,8 @@ export class KeyExplainer {
     const names = new Set(reported.map(([key]) => key));
     const others = [
       ...(stored?.map(({ key }) => key) ?? [...(details?.parkedKeys ?? []), ...(details?.fullKeys ?? [])]),
-      ...[...this.#held.values()].slice(0, LISTED_KEYS).map(({ key }) => key),
-      ...abandoned.slice(0, LISTED_KEYS),
+      ...[...this.#held.values()].slice(0, holds).map(({ key }) => key),
+      ...abandoned.slice(0, holds),
     ].filter((key) => !names.has(canonicalKey(key)) && names.add(canonicalKey(key)));
     const isOwn = (key: string, { state }: KeyWait): boolean => {
       // An outage keeps a parked key released once its scheduled retry has begun.

@@ -15,6 +15,7 @@ import { errorText } from './error-text.js';
 import {
   FIX_IN_TIME,
   NO_ACTION_HERE,
+  OUTAGE_OR_BUG,
   RESTART_FOR_PASSWORD,
   type OutageCode,
 } from '../support/problem-codes.js';
@@ -86,8 +87,8 @@ export interface KeyWait {
 export const QUESTIONS = { why: 'Why it waits', resumes: 'Resumes by itself', action: 'What to do' } as const;
 
 const OUTAGES: Readonly<Record<OutageCode, string>> = {
-  BREAKER_OPEN: 'The destination is failing for all keys',
-  GROUPS_FAILING: 'The destination is failing for its group',
+  BREAKER_OPEN: 'Handler calls keep failing for all keys',
+  GROUPS_FAILING: 'Handler calls keep failing for its group',
   GROUPS_THROTTLED: 'The destination has asked its group to wait',
   INBOX_UNAVAILABLE: 'Its inbox cannot use its database',
   THROTTLED: 'The destination has asked all keys to wait',
@@ -233,6 +234,9 @@ export function waitOf(facts: KeyFacts, actions: KeyActions): KeyWait | null {
       ? ['if the outage ends before its retries run out', FIX_IN_TIME]
       : ['when the outage ends', NO_ACTION_HERE];
   if (outage !== undefined) {
+    const mayBeBug = outage.code === 'BREAKER_OPEN' || outage.code === 'GROUPS_FAILING';
+    if (mayBeBug && facts.isLimited !== true)
+      return answer('waiting', OUTAGES[outage.code], 'when calls succeed again', OUTAGE_OR_BUG, outage.error);
     const forInbox = `${facts.isLimited === true ? FIX_IN_TIME : 'Wait'}. ${RESTART_FOR_PASSWORD}`;
     const action = outage.code === 'INBOX_UNAVAILABLE' ? forInbox : meanwhile;
     return answer('waiting', OUTAGES[outage.code], ends, action, outage.error);

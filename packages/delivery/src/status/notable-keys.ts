@@ -1,4 +1,4 @@
-import { isKnownOutage, shortError } from '@strandline/core';
+import { isKnownOutage, wholeError } from '@strandline/core';
 import type { FailingKey } from '../dead-letters/dead-letter-queue.js';
 import { canonicalKey } from '../support/short-key.js';
 import { TopN } from '../support/top-n.js';
@@ -60,14 +60,14 @@ export function notableKeys(strands: Iterable<FailingKey>, now: number, notes?: 
     return Number.isNaN(retryAt) ? null : until(retryAt);
   };
   return {
-    failing: failing.items.map((strand) => ({
+    failing: failing.items.map((strand, _, listed) => ({
       key: canonicalKey(strand.key),
       state: strand.state,
       events: strand.length,
       attempt: strand.attempt,
       age: seconds(now - strand.firstFailedAt),
       nextTryIn: nextTryIn(strand),
-      error: shortError(strand.lastError),
+      error: wholeError(strand.lastError, listed.length),
       ...(notes?.failsAlone(strand.key) === true && { alone: true as const }),
       ...(isKnownOutage(strand.lastError) && { outage: true as const }),
     })),

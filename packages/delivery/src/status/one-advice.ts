@@ -1,4 +1,4 @@
-import { NO_ACTION, type Problem } from '../support/problem-codes.js';
+import { NO_ACTION, OUTAGE_OR_BUG, type Problem } from '../support/problem-codes.js';
 
 const NEEDS_NONE = new RegExp(`^${NO_ACTION}(?: here)?`);
 
@@ -20,7 +20,7 @@ export function besideActions<T extends Advice>(shown: readonly T[], others: rea
 export function withAdviceOf(root: Problem, consequence: Problem): Problem {
   const { action, commands, causeCode } = root;
   const hasBetterRemedy = causeCode !== undefined && !['FAILED', 'QUERY_FAILED'].includes(consequence.code);
-  if (!NEEDS_NONE.test(action) && !hasBetterRemedy) return consequence;
+  if (!NEEDS_NONE.test(action) && action !== OUTAGE_OR_BUG && !hasBetterRemedy) return consequence;
   const { commands: _, ...fields } = consequence;
   return { ...fields, action, ...(commands && { commands }) };
 }

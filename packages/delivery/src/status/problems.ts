@@ -20,6 +20,7 @@ import {
   CONSEQUENCES,
   FIX_IN_TIME,
   NO_ACTION_HERE,
+  OUTAGE_OR_BUG,
   SQL_STORE,
   type Problem,
 } from '../support/problem-codes.js';
@@ -349,11 +350,11 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
   if (lasts(breakerOpenFor))
     yield problem(
       'BREAKER_OPEN',
-      `the destination is failing: the circuit breaker has been open for ${span(breakerOpenFor)}`,
+      `handler calls keep failing: the circuit breaker has been open for ${span(breakerOpenFor)}`,
       advice,
     );
   else if (breaker?.state === 'open')
-    yield problem('BREAKER_OPEN', 'the destination is failing: the circuit breaker is open', {
+    yield problem('BREAKER_OPEN', 'handler calls keep failing: the circuit breaker is open', {
       ...advice,
       severity: 'warning',
     });
@@ -383,7 +384,7 @@ function* deliveryProblems(details: InstanceDetails, areKeysBlocked: boolean): G
 function adviceWithoutSuccess(details: InstanceDetails): Overrides {
   const { paused, retrying = 0, halted, hung, skippedEvents } = details;
   if (paused === 'operator' || paused === 'replay') return { action: 'End the pause or the replay first' };
-  // An outage of too few keys to open the breaker. One key alone is more likely to have a bad event.
+  // Too few keys fail to open the breaker. One key alone is more likely to have a bad event.
   const isOutage = retrying > 1 || awaitsBroker(details);
   return isOutage && halted + hung + skippedEvents + parkedKeysOf(details) === 0
     ? adviceInOutage(details)
@@ -392,11 +393,10 @@ function adviceWithoutSuccess(details: InstanceDetails): Overrides {
 
 /** For an outage that the circuit breaker does not cover. */
 function adviceInOutage(details: InstanceDetails): Overrides {
-  return {
-    action: isLimited(details, awaitsBroker(details))
-      ? FIX_IN_TIME
-      : `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`,
-  };
+  const isBroker = awaitsBroker(details);
+  if (isLimited(details, isBroker)) return { action: FIX_IN_TIME };
+  const forBroker = `${NO_ACTION_HERE} while the keys are retried: delivery resumes by itself when the error stops`;
+  return { action: isBroker ? forBroker : OUTAGE_OR_BUG };
 }
 
 function undelivered(rows: number): Problem {

@@ -29,7 +29,10 @@ export type OutageCode =
   | 'THROTTLED';
 
 export const NO_ACTION_HERE = 'No action needed here';
-/** Replaces that advice where the config makes the last retry final. */
+/** For handler calls that all fail. Nothing tells a destination that is down from a bug that every event meets. */
+export const OUTAGE_OR_BUG =
+  'If the cause is an outage, delivery resumes by itself when it ends. If it is a bug in the handler or its config, deploy a fix';
+/** Replaces either advice where the config makes the last retry final. */
 export const FIX_IN_TIME = 'Fix the cause soon: the config limits the retries, and onFailure then applies';
 /** An inbox's pool is the application's, and never reads its credentials again. */
 export const RESTART_FOR_PASSWORD = 'If its pool has an old password, restart the process';
@@ -90,8 +93,8 @@ export const PROBLEMS = {
   ],
   BREAKER_OPEN: [
     'critical',
-    'An outage: `breaker.keys` keys have failed, and none succeeds. Only probes are sent, for at most `breaker.maxOpen`. A warning until it has lasted for the limit.',
-    `${NO_ACTION_HERE}: delivery resumes by itself once the cause is fixed`,
+    'An outage or a bug: `breaker.keys` keys have failed, and none succeeds. Only probes are sent, for at most `breaker.maxOpen`. A warning until it has lasted for the limit.',
+    OUTAGE_OR_BUG,
   ],
   NOTHING_SUCCEEDS: [
     'critical',
@@ -160,7 +163,7 @@ export const PROBLEMS = {
   ],
   GROUPS_FAILING: [
     'warning',
-    'An outage of some groups: the circuit breaker of each is open, or its calls time out. The other groups continue. A tenant that has left can be [removed](../guides/groups.md#remove-a-tenant).',
+    'An outage or a bug in some groups: the circuit breaker of each is open, or its calls time out. The other groups continue. A tenant that has left can be [removed](../guides/groups.md#remove-a-tenant).',
     'Each group resumes by itself once its cause is fixed. If one has left for good, discard its dead letters by group',
   ],
   GROUPS_STARVING: [

@@ -82,7 +82,9 @@ describe("the details in an owner's report", () => {
           if (key === 'slow') return slow.promise;
           if (key === 'bad')
             throw Object.assign(
-              new TypeError(`no stock at postgres://shop:hunter2@db/shop ${'x'.repeat(500)}\nof the secret`),
+              new TypeError(
+                `no stock at postgres://shop:hunter2@db/shop ${'x'.repeat(2_000)}\nof the secret`,
+              ),
               { code: 'E_STOCK' },
             );
           return undefined;
@@ -135,7 +137,7 @@ describe("the details in an owner's report", () => {
     const [failing] = details.failing;
     expect(failing?.nextTryIn).toBeGreaterThan(50);
     expect(failing?.error.message).toMatch(/^no stock at postgres:\/\/\*\*\*@db\/shop x+…$/);
-    expect(failing?.error.message).toHaveLength(121);
+    expect(failing?.error.message).toHaveLength(1_201);
     expect(details.watermarkAge).toBeGreaterThan(0);
     expect(JSON.stringify(details)).not.toMatch(/secret|hunter2/);
 

@@ -18,6 +18,7 @@ const ACTIONS: KeyActions = {
   start: 'start',
 };
 
+const OUTAGE_OR_BUG = /^If the cause is an outage, .* If it is a bug in the handler/;
 const REFUSED = new Error('fetch failed', { cause: new Error('connect ECONNREFUSED') });
 
 function keys(count: number): string[] {
@@ -64,7 +65,11 @@ describe('an outage', () => {
       ]);
       // An inbox may need a restart.
       expect(causes[0]?.action).toMatch(
-        code === 'INBOX_UNAVAILABLE' ? /^Delivery resumes/ : /^No action needed here/,
+        code === 'INBOX_UNAVAILABLE'
+          ? /^Delivery resumes/
+          : code === 'THROTTLED'
+            ? /^No action needed here/
+            : OUTAGE_OR_BUG,
       );
       expect(problems).toContainEqual(expect.objectContaining({ code: 'STALLED', causedBy: code }));
       expect(JSON.stringify(problems)).not.toMatch(/ECONNREFUSED|at least/);
@@ -102,6 +107,20 @@ describe('an outage', () => {
     }
   });
 
+  test.each([3, 23])('that is a bug in the calls of %i keys has its whole cause', async (count) => {
+    const message = `Cannot send the order, because ${'its lines have no mapping and '.repeat(5)}so on`;
+    const cause = new TypeError("Cannot read properties of undefined (reading 'customerReference')");
+    const harness = await OutageHarness.start();
+    harness.pipeline.setStalledAfter(5_000);
+    harness.behave = () => Promise.reject(new Error(message, { cause }));
+    harness.append(keys(count));
+    await pass(8_000);
+    const { causes, problems } = await seen(harness);
+    expect(causes).toMatchObject([{ error: `Error: ${message}; caused by TypeError: ${cause.message}` }]);
+    for (const { action } of problems) expect(action).toMatch(OUTAGE_OR_BUG);
+    expect(JSON.stringify(problems)).not.toContain('destination');
+  });
+
   test('of too few keys to open the breaker is one problem too', async () => {
     const harness = await OutageHarness.start();
     harness.pipeline.setStalledAfter(5_000);
@@ -110,7 +129,7 @@ describe('an outage', () => {
     await pass(8_000);
     const { causes, stuck } = await seen(harness);
     expect(causes).toMatchObject([{ code: 'NOTHING_SUCCEEDS', error: 'Error: unreachable' }]);
-    expect(causes[0]?.action).toMatch(/^No action needed here/);
+    expect(causes[0]?.action).toMatch(OUTAGE_OR_BUG);
     expect(stuck.map(({ resumesByItself }) => resumesByItself)).toEqual([true, true, true]);
   });
 
@@ -118,12 +137,12 @@ describe('an outage', () => {
 
   test.each([
     [23, REFUSED, { retry: { maxElapsed: 80_000 }, parking: { schedule: null } }, /^Fix the cause soon/],
-    [23, REFUSED, { retry: { maxElapsed: 80_000 } }, /^No action needed here/],
+    [23, REFUSED, { retry: { maxElapsed: 80_000 } }, OUTAGE_OR_BUG],
     [2, full, { retry: { maxElapsed: 80_000 }, onFailure: 'skip' }, /^Fix the cause soon/],
     [2, REFUSED, { onFailure: 'skip' }, /^Fix the cause soon/],
-    [2, REFUSED, { retry: { attempts: Infinity } }, /^(No action needed here|Nothing, if)/],
+    [2, REFUSED, { retry: { attempts: Infinity } }, /^(If the cause is an outage|Nothing, if)/],
     [1, full, { onFailure: 'skip' }, /^No action needed here/],
-    [23, REFUSED, { onFailure: 'park' }, /^No action needed here/],
+    [23, REFUSED, { onFailure: 'park' }, OUTAGE_OR_BUG],
   ] as const)(
     'of %i keys with %s and %j says whether events will be given up',
     async (count, error, options, action) => {
@@ -224,5 +243,5 @@ test('a key that waits for its inbox is told that a changed password needs a res
   const actionIn = (code: 'INBOX_UNAVAILABLE' | 'BREAKER_OPEN') =>
     waitOf({ stored, outage: { code, error: null } }, ACTIONS)?.action;
   expect(actionIn('INBOX_UNAVAILABLE')).toMatch(/old password, restart the process$/);
-  expect(actionIn('BREAKER_OPEN')).toBe('No action needed here');
+  expect(actionIn('BREAKER_OPEN')).toMatch(OUTAGE_OR_BUG);
 });

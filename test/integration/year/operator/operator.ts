@@ -57,7 +57,9 @@ export class Operator {
 
   /** Runs the command that `status` prints for each held or parked key. This is no incident. */
   async freeKeys(environment: Environment): Promise<void> {
-    const problems = (await problemsOf(environment)).filter((problem) => PHRASES.stuckKey.test(problem));
+    const problems = (await problemsOf(environment, ' --verbose')).filter((problem) =>
+      PHRASES.stuckKey.test(problem),
+    );
     const lines = problems
       .flatMap((problem) => readMessage(problem, environment.facts)?.actions ?? [])
       .filter(({ kind }) => kind === 'command')
@@ -179,8 +181,8 @@ async function paste(environment: Environment, line: string, asAdministrator: bo
 }
 
 /** Each problem that `status` reports, with the lines that are indented below it. */
-async function problemsOf(environment: Environment): Promise<string[]> {
-  const { text } = await environment.type(`strandline status --dotenv ${environment.dotenv}`, false);
+async function problemsOf(environment: Environment, flags = ''): Promise<string[]> {
+  const { text } = await environment.type(`strandline status${flags} --dotenv ${environment.dotenv}`, false);
   const blocks = text.split(/\n(?! {4})/);
   return blocks.filter((block) => PHRASES.problem.test(block));
 }

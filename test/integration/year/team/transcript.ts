@@ -9,9 +9,9 @@ export class Transcript {
     this.#lines.push(`${seconds.padStart(4)}s ${text}`);
   }
 
-  /** Leaves out the figures that precede the problems of `status`, and a text that was just quoted. */
+  /** Leaves out a text that was just quoted. */
   quote(text: string): void {
-    const lines = text.replace(/^ {2}saved [^]*?(?=^ {2}(?:!|key) |^\S)/gm, '').split('\n');
+    const lines = text.split('\n');
     const quoted = lines.filter((line) => line.trim() !== '').map((line) => `        | ${line}`);
     this.#lines.push(...(text === this.#lastQuoted ? ['        | (the same)'] : quoted));
     this.#lastQuoted = text;

@@ -27,7 +27,7 @@ Exit codes:
 `;
 
 export function addStatus(program: Command, runner: CommandRunner): void {
-  withJson(withPipeline(program.command('status')))
+  withJson(withPipeline(program.command('status'), 'also show positions, rates, event types and more keys'))
     .description('show the owner, lag, stuck keys and problems of each pipeline')
     .option('-w, --watch', 'refresh every second until Ctrl-C')
     .addHelpText('after', HELP)
@@ -52,7 +52,7 @@ async function status(
   const text = (reports: readonly StatusReport[]): string =>
     options.json === true
       ? json({ pipelines: reports })
-      : reports.map((report) => statusText(report, colors)).join('\n');
+      : reports.map((report) => statusText(report, colors, options.verbose)).join('\n');
 
   let reports: StatusReport[];
   if (options.watch === true) {

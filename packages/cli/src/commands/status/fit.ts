@@ -6,7 +6,7 @@ const LEFT_OUT = '… Ctrl-C prints the rest';
  * Shortens the text of `status` to the terminal's height. Otherwise its first lines, which name the owner, would scroll away.
  *
  * It leaves out whole blocks, so that no remedy ends halfway. A block is a line and the deeper ones below it. The headings and the
- * problems get their rows first, although a problem is the last thing that is printed of its pipeline.
+ * problems get their rows first.
  */
 export function fitted(text: string, rows: number, columns: number): string {
   const blocks = text

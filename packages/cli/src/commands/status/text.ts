@@ -15,7 +15,11 @@ import { partitionsText } from '../../inspect/store-facts.js';
 
 const UNKNOWN = 'unknown';
 const LONGEST_POSITION = 60;
-const LISTED_KEYS = 10;
+/** The most causes that are printed. The owner's lists of keys are as long. */
+const LISTED = 10;
+
+/** These are no reason to exit with 1, but they explain why events are late, or ask for a change. */
+const SHOWN_NOTICES = ['THROTTLED', 'GROUPS_THROTTLED', 'MISTAKE', 'CRASH_SEARCH', 'GAP_REPAIRED'];
 
 const PAUSES: Readonly<Record<string, string>> = {
   window: 'the window is full of unsettled events',
@@ -32,39 +36,69 @@ const PRUNING: Readonly<Record<string, string>> = {
   failed: 'will retry in the next round',
 };
 
-export function statusText(report: StatusReport, colors: Ansis): string {
-  const { pipeline, owners, standbys, others, bookmarks, stuckKeys, problemDetails } = report;
+/** Two lines for a healthy pipeline. What is wrong follows, and with `verbose` the internals. */
+export function statusText(report: StatusReport, colors: Ansis, verbose = false): string {
   const details = detailsOf(report);
-  const facts: (readonly [string, string])[] = [
-    ...sharingOf(owners),
-    ...standbys.map((one) => ['standby', instanceText(one)] as const),
-    ...others.map((one) => [one.state, instanceText(one)] as const),
-    ['saved', savedOf(report)],
-    ['lag', lagText(report)],
-    ...(details === null ? [] : [...workOf(details), ...deliveryFacts(details)]),
-    ...lettersOf(report),
-    ...pruneOf(details),
-    ...repairsOf(details),
-    ...startOf(details),
-    ['bookmarks', bookmarks === null ? UNKNOWN : String(bookmarks)],
-  ];
+  const problems = rootCausesOf(report.problemDetails, details).filter(
+    ({ severity, code }) => severity !== 'info' || SHOWN_NOTICES.includes(code),
+  );
   return [
-    `${colors.bold(printable(pipeline))}  ${ownerText(owners, colors)}\n`,
-    table(facts.map(([name, text]) => [`  ${name}`, text])),
+    `${colors.bold(printable(report.pipeline))}  ${ownerText(report, colors)}\n`,
+    `  ${printable(summaryOf(report))}\n`,
+    ...problems.map((problem) => problemText(problem, colors)),
+    ...(verbose || problems.some(({ code }) => code.startsWith('GROUPS_')) ? groupsOf(details) : []),
+    ...stuckText(report, verbose),
+    factsTable([
+      ...(verbose || details?.startFrom?.omissions.length ? startOf(details) : []),
+      ...(verbose || details?.prune?.error ? pruneOf(details) : []),
+    ]),
+    ...section('pruning is held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
+    ...section('to resume pruning', pruneRemedyOf(details), (line) => [line]),
+    ...(verbose ? internalsOf(report) : []),
+  ].join('');
+}
+
+/** `lag 3 events, 0.2 s (key 42); 2800 succeeded, 1 parked since the takeover` */
+function summaryOf(report: StatusReport): string {
+  const details = detailsOf(report);
+  const { oldest, startFrom } = details ?? {};
+  const { skipped = 0 } = report.letters ?? {};
+  return [
+    `lag ${lagText(report, false)}${oldest ? ` (key ${oldest.key})` : ''}`,
+    ...(details === null ? [] : [eventsText(details)]),
+    ...(skipped === 0 ? [] : [`${amount(skipped, 'skipped event')} in the dead-letter table`]),
+    ...(startFrom?.caughtUpAt ? [`caught up with ${startFrom.pipeline}`] : []),
+  ].join('; ');
+}
+
+function internalsOf(report: StatusReport): string[] {
+  const { owners, standbys, others, bookmarks } = report;
+  const details = detailsOf(report);
+  return [
+    factsTable([
+      ...sharingOf(owners),
+      ...standbys.map((one) => ['standby', instanceText(one)] as const),
+      ...others.map((one) => [one.state, instanceText(one)] as const),
+      ['saved', savedOf(report)],
+      ['lag', lagText(report, true)],
+      ...(details === null ? [] : workOf(details)),
+      ...(details?.breaker ? [['breaker', breakerText(details.breaker)] as const] : []),
+      ...lettersOf(report),
+      ...repairsOf(details),
+      ['bookmarks', bookmarks === null ? UNKNOWN : String(bookmarks)],
+    ]),
     ...section('types', details?.types ?? [], ({ type, handled, filtered, ignored }) => [
       visible(type ?? '(no type)'),
       `${String(handled)} handled`,
       `${String(filtered)} filtered`,
       `${String(ignored)} ignored`,
     ]),
-    ...groupsOf(details),
     ...(details === null ? [] : busyKeys(details)),
-    ...section('held back by', details?.prune?.heldBack ?? [], ({ who, why }) => [who, why]),
-    ...section('to resume pruning', pruneRemedyOf(details), (line) => [line]),
-    ...stuckKeys.map((one) => waitText(one, '  ')),
-    ...moreKeys(report),
-    ...rootCausesOf(problemDetails, details).flatMap((problem) => problemLines(problem, colors)),
-  ].join('');
+  ];
+}
+
+function factsTable(facts: readonly (readonly [string, string])[]): string {
+  return table(facts.map(([name, text]) => [`  ${name}`, text]));
 }
 
 function groupsOf(details: InstanceDetails | null): string[] {
@@ -103,13 +137,14 @@ function startOf(details: InstanceDetails | null): (readonly [string, string])[]
   return [['start', `from ${pipeline}: ${progress}${lacks}`]];
 }
 
-function ownerText(owners: readonly Instance[], colors: Ansis): string {
+function ownerText({ owners, standbys }: StatusReport, colors: Ansis): string {
   const [owner] = owners;
-  if (owner === undefined) return colors.red('no known owner');
-  const { state, epoch, details } = owner;
-  if (isSharing(details))
-    return `${colors.green(printable(state))} in ${amount(owners.length, 'process', 'processes')}`;
-  return `${colors.green(printable(state))} on ${printable(instanceText(owner))}, epoch ${String(epoch)}`;
+  const spare = standbys.length === 0 ? '' : `, ${amount(standbys.length, 'standby')}`;
+  if (owner === undefined) return colors.red('no known owner') + spare;
+  const where = isSharing(owner.details)
+    ? `in ${amount(owners.length, 'process', 'processes')}`
+    : `on ${printable(instanceText(owner))}`;
+  return `${colors.green(printable(owner.state))} ${where}${spare}`;
 }
 
 function isSharing(details: InstanceDetails | null): details is InstanceDetails & { partitions: number[] } {
@@ -145,18 +180,20 @@ function shortened(position: string): string {
   return position.length <= LONGEST_POSITION ? position : `${position.slice(0, LONGEST_POSITION)}…`;
 }
 
-function lagText({ lag, log, ...report }: StatusReport): string {
+/** Without `all`, the size of the log appears only if the number of events is not known. */
+function lagText({ lag, log, ...report }: StatusReport, all: boolean): string {
   const { events, moreEvents, bytes, seconds } = lag;
   const retained = log?.retainedBytes ?? null;
   const known = events === null ? `events ${UNKNOWN}` : amount(events, 'event');
+  // A log that measures lag in records has no byte count.
+  const hasBytes = bytes !== null || (detailsOf(report)?.source?.lagEvents ?? null) === null;
   return [
     events !== null && moreEvents ? `${known} or more` : known,
-    // A log that measures lag in records has no byte count.
-    ...(bytes === null && (detailsOf(report)?.source?.lagEvents ?? null) !== null
-      ? []
-      : [bytes === null ? `bytes ${UNKNOWN}` : `${bytesText(bytes)} of log`]),
+    ...(hasBytes && (all || events === null || moreEvents)
+      ? [bytes === null ? `bytes ${UNKNOWN}` : `${bytesText(bytes)} of log`]
+      : []),
     seconds === null ? `time ${UNKNOWN}` : durationText(seconds),
-    ...(retained === null ? [] : [`${bytesText(retained)} retained by the server`]),
+    ...(retained === null || !all ? [] : [`${bytesText(retained)} retained by the server`]),
   ].join(', ');
 }
 
@@ -265,29 +302,44 @@ function busyKeys({ turns, hot, partial, outageError }: InstanceDetails): string
   ];
 }
 
-/** Each list of the report ends at ten keys. The problems have the true numbers. */
-function moreKeys({ pipeline, stuckKeys, heldKeys, parkedKeys }: StatusReport): string[] {
-  const more = (count: number, state: string, command: string): string[] => {
-    const rest = count - stuckKeys.filter((one) => one.state === state).length;
-    return count > LISTED_KEYS && rest > 0
-      ? [`  (and ${amount(rest, `more ${state} key`)}: ${command})\n`]
-      : [];
-  };
-  return [
-    ...more(parkedKeys ?? 0, 'parked', commandHint(pipeline, 'dead-letters', 'list')),
-    ...more(heldKeys?.count ?? 0, 'held', commandHint(pipeline, 'keys', 'list')),
-  ];
+/** One block for each cause. A count is exact unless the report lacks some keys of that state, and a line then says how many. */
+function stuckText(report: StatusReport, verbose: boolean): string[] {
+  const { pipeline, stuckCauses, heldKeys, parkedKeys } = report;
+  const details = detailsOf(report);
+  const listed = stuckCauses.slice(0, LISTED);
+  const count = (causes: typeof stuckCauses, state: string): number =>
+    causes.reduce((sum, one) => sum + (one.state === state ? one.count : 0), 0);
+  const inConsole = 'the console lists them';
+  const totals = new Map<string, readonly [total: number, where: string]>([
+    ['parked', [parkedKeys ?? 0, commandHint(pipeline, 'dead-letters', 'list')]],
+    ['held', [heldKeys?.count ?? 0, commandHint(pipeline, 'keys', 'list')]],
+    ['halted', [details?.halted ?? 0, inConsole]],
+    ['retrying', [details?.retrying ?? 0, inConsole]],
+    ['hung', [details?.hung ?? 0, inConsole]],
+  ]);
+  // A key has one state here, so a few that a total counts may be listed under another. Only a full list can lack keys.
+  const totalOf = (state: string): number =>
+    Math.max(count(stuckCauses, state), report.stuckKeys.length < LISTED ? 0 : (totals.get(state)?.[0] ?? 0));
+  const blocks = listed.map((one) => {
+    const least = totalOf(one.state) > count(stuckCauses, one.state) ? 'at least ' : '';
+    const names = [...one.others.slice(0, 3).map(visible), ...(one.count > 4 ? ['…'] : [])].join(', ');
+    const more = `, and ${least}${String(one.count - 1)} more with this cause: ${names}`;
+    return waitText(one, '  ', one.count === 1 ? '' : more);
+  });
+  const rests = [...new Set(stuckCauses.map(({ state }) => state))].flatMap((state) => {
+    const rest = totalOf(state) - count(listed, state);
+    const where = totals.get(state)?.[1] ?? inConsole;
+    return rest === 0 ? [] : `  (and ${amount(rest, `more ${state} key`)}: ${where})\n`;
+  });
+  const others = verbose ? report.stuckKeys.filter(({ key }) => !listed.some((one) => one.key === key)) : [];
+  return [...blocks, ...others.map((one) => waitText(one, '  ')), ...rests];
 }
 
-/** A rate limit or a mistake is no reason to exit with 1, but it is the reason why nothing arrives. */
-function problemLines({ code, severity, message, action, error }: RootCause, colors: Ansis): string[] {
-  if (severity === 'info' && !['THROTTLED', 'GROUPS_THROTTLED', 'MISTAKE'].includes(code)) return [];
+function problemText({ severity, message, action, error }: RootCause, colors: Ansis): string {
   const what = printable(message).replace(/\.$/, '');
   const cause = error === null ? [] : [`Cause: ${printable(error)}`];
   const lines = [what, ...cause, ...printableLines(action)];
-  return [
-    `  ${severity === 'info' ? ' ' : colors.red('!')} ${lines.join(lines.length === 2 ? '. ' : '\n    ')}\n`,
-  ];
+  return `  ${severity === 'info' ? ' ' : colors.red('!')} ${lines.join(lines.length === 2 ? '. ' : '\n    ')}\n`;
 }
 
 function section<T>(name: string, items: readonly T[], row: (item: T) => string[]): string[] {
@@ -295,17 +347,12 @@ function section<T>(name: string, items: readonly T[], row: (item: T) => string[
   return [`  ${name}:\n`, table(items.map((item) => ['   ', ...row(item)]))];
 }
 
-/** The status lines that distinguish delivered events from merely settled ones. */
-function deliveryFacts(details: InstanceDetails): (readonly [string, string])[] {
-  const { succeeded, parkedEvents, skippedEvents, breaker } = details;
-  const counts = `${String(succeeded)} succeeded, ${String(parkedEvents)} parked, ${String(skippedEvents)} skipped`;
-  const filtered = details.filtered > 0 ? `, ${String(details.filtered)} filtered` : '';
-  const ignored = details.ignored > 0 ? `, ${String(details.ignored)} ignored` : '';
-  const facts: (readonly [string, string])[] = [
-    ['events', `${counts}${filtered}${ignored} since the takeover`],
-  ];
-  if (breaker !== null) facts.push(['breaker', breakerText(breaker)]);
-  return facts;
+/** Distinguishes delivered events from merely settled ones. */
+function eventsText({ succeeded, parkedEvents, skippedEvents, filtered, ignored }: InstanceDetails): string {
+  const others = Object.entries({ parked: parkedEvents, skipped: skippedEvents, filtered, ignored })
+    .filter(([, count]) => count > 0)
+    .map(([outcome, count]) => `, ${String(count)} ${outcome}`);
+  return `${amount(succeeded, 'event')} succeeded${others.join('')} since the takeover`;
 }
 
 function breakerText({
