@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { databaseKinds, waitUntil } from '@strandline/test-kit';
+import { databaseKinds } from '@strandline/test-kit';
 import {
   definePipeline,
   memoryOffsets,
@@ -141,17 +141,50 @@ describe.each(databaseKinds)('testPipeline with a backlog on %s', (kind) => {
     },
   );
 
-  test("rejects with the handler's error, and releases nothing afterwards", async () => {
+  test.each([true, false])('reports each failure once, with backlog: %s', async (backlog) => {
     const error = new PermanentError('a bad event');
-    const handle = counting((_, { key }) => (key === 'x' ? Promise.reject(error) : undefined));
-    const running = await start({ handle });
-    await write('axa');
+    const handle = counting((_, { key }) => (key >= 'x' ? Promise.reject(error) : undefined));
+    const running = await start({ handle }, { backlog });
+    await write('axxya');
     await expect(running.settled()).rejects.toBe(error);
-    await waitUntil('the other key is applied', async () => (await db.counter('a')) === 2);
-    await write('b');
+    expect(await db.counter('a')).toBe(2);
+    await expect(running.settled(), 'the other failed key').rejects.toBe(error);
+    await write('b').then(() => running.settled());
+    expect(await db.counter('b')).toBe(1);
+    await write('x');
+    await expect(running.settled(), 'an event behind the failed one').rejects.toBe(error);
+    await running.settled();
+  });
+
+  test('keeps rejecting once the events of a failed key fill the window', async () => {
+    const error = new PermanentError('a bad event');
+    const running = await start({ handle: () => Promise.reject(error), window: { events: 2 } }, {});
+    await write('xxxxb');
     await expect(running.settled()).rejects.toBe(error);
-    await running.stop();
-    expect(seen).not.toContain('b0');
+    await expect(running.settled()).rejects.toBe(error);
+  });
+
+  test('takes a list, waits for events that one writes for another, and names each that fails', async () => {
+    const source = (db.isPostgres ? postgres : mysql)({ url: db.url, outbox: OUTBOX });
+    const consumers = ['orders', 'mails'].map((name) =>
+      definePipeline({
+        name,
+        source,
+        offsets: memoryOffsets(),
+        async handle({ key }) {
+          if (key === 'x') throw new PermanentError('a bad event');
+          if (name === 'mails' && key === 'a') await write('f');
+          seen.push(`${name} ${key}`);
+        },
+      }),
+    );
+    await using running = await testPipeline(consumers);
+    await write('a').then(() => running.settled());
+    expect(seen.toSorted()).toEqual(['mails a', 'mails f', 'orders a', 'orders f']);
+    await write('x');
+    await expect(running.settled()).rejects.toThrow('orders: a bad event\nmails: a bad event');
+    await running.settled();
+    await expect(testPipeline([])).rejects.toMatchObject({ code: 'PIPELINE_CONFIG' });
   });
 
   test('stops while it holds events, without handling them or leaving a slot', async () => {
