@@ -83,16 +83,27 @@ export class IdJoin {
 
   /** After `join`: the ids without a match, in the order in which they were added. */
   async *unmatched(pageSize: number): AsyncGenerator<readonly string[]> {
-    const [bits, page] = [this.#unmatched, [] as string[]];
-    if (bits === null) return;
+    if (this.#unmatched === null) return;
+    const page: string[] = [];
     for await (const words of this.#list.read()) {
-      for (let at = 0; at < words.length; at = endOf(words, at)) {
-        const row = words[at + TAG] ?? 0;
-        if (((bits[row >>> 3] ?? 0) & (1 << (row & 7))) !== 0) page.push(idAt(words, at));
-      }
+      for (let at = 0; at < words.length; at = endOf(words, at))
+        if (this.#isUnmatched(words[at + TAG] ?? 0)) page.push(idAt(words, at));
       while (page.length >= pageSize) yield page.splice(0, pageSize);
     }
     if (page.length > 0) yield page;
+  }
+
+  /** After `join`: those of the ids that belong to a row with a match. */
+  async *matchedAmong(ids: Pick<ReadonlySet<string>, 'has'>): AsyncGenerator<string> {
+    for await (const words of this.#list.read())
+      for (let at = 0; at < words.length; at = endOf(words, at)) {
+        const id = idAt(words, at);
+        if (ids.has(id) && !this.#isUnmatched(words[at + TAG] ?? 0)) yield id;
+      }
+  }
+
+  #isUnmatched(row: number): boolean {
+    return ((this.#unmatched?.[row >>> 3] ?? 0) & (1 << (row & 7))) !== 0;
   }
 
   close(): Promise<void> {

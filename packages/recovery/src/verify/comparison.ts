@@ -116,6 +116,8 @@ export class Comparison {
   #check: RowCheck | null = null;
   /** Null if all rows are compared. */
   #recentRows: RecentRows | null = null;
+  /** By id, the events that are dead letters which an operator can still deliver. */
+  readonly #unresolved = new Map<string, 'parked' | 'skipped'>();
   #erasures: Erasures | undefined;
   #hasReusableIds = false;
   #records = 0;
@@ -271,7 +273,8 @@ export class Comparison {
       timeline !== null && (hasGap || mayHaveOldIds) ? new RowCheck(context, timeline, gaps, lost) : null;
     if (this.#recentRows === null) await this.#addSettled();
     else await this.#addRecent(this.#recentRows, timeline, gaps, log.offset.watermark);
-    if (!isStrict) await this.#addDeadLetters(timeline !== null && hasReusedIds(timeline.notes));
+    if (!isStrict || !this.isUrgent)
+      await this.#addDeadLetters(timeline !== null && hasReusedIds(timeline.notes), isStrict);
     if (gap?.kind === 'lost') await this.#check?.checkUnsettled();
     await this.#check?.checkOthers((await waitingLetters(context)).map(recordOfLetter));
     const hasOtherSample = (await this.#check?.checkOthers(earlier.flatMap(sampleOf))) === true;
@@ -405,6 +408,7 @@ export class Comparison {
       // Unmatched rows that were settled or deleted while the comparison ran are not counted.
       rows: Object.values(counts).reduce((sum, count) => sum + count, listed.missing),
       ...counts,
+      ...(await this.#countUnresolved()),
       preexistingAt:
         baseline
           .map(({ takenAt }) => takenAt ?? '')
@@ -528,18 +532,35 @@ export class Comparison {
     });
   }
 
-  async #addDeadLetters(mayBeReplaced: boolean): Promise<void> {
+  /** @param isStrict a dead letter accounts for no row, and is only counted */
+  async #addDeadLetters(mayBeReplaced: boolean, isStrict: boolean): Promise<void> {
     const { deadLetters, pipeline, signal } = this.#context;
     const check = this.#check;
     for await (const page of deadLetterPages(deadLetters, pipeline, signal)) {
       const events = page.map(({ event }) => event);
       const replaced = new Set(mayBeReplaced ? await replacedAmong(this.#context, events) : []);
       const letters = page.filter(({ event }) => !replaced.has(event));
+      // Only an operator reads these counts, so delivery does not wait for them.
+      for (const { event, state } of this.isUrgent ? [] : letters)
+        if (state === 'waiting' || state === 'skipped')
+          this.#unresolved.set(event.id, state === 'waiting' ? 'parked' : state);
+      if (isStrict) continue;
       await this.#join.addKnown(
         'deadLetters',
         (await check?.deadLetterIds(letters)) ?? letters.map(({ event }) => event.id),
       );
     }
+  }
+
+  /** A dead letter counts only if its row is among the compared ones. It may be newer, or its row may be deleted. */
+  async #countUnresolved(): Promise<Pick<VerifyReport, 'parked' | 'skipped'>> {
+    const counts: { parked?: number; skipped?: number } = {};
+    if (this.#unresolved.size > 0)
+      for await (const id of this.#join.matchedAmong(this.#unresolved)) {
+        const state = this.#unresolved.get(id) ?? 'parked';
+        counts[state] = (counts[state] ?? 0) + 1;
+      }
+    return counts;
   }
 
   async #addBaseline(): Promise<readonly BaselineList[]> {

@@ -31,10 +31,13 @@ export interface VerifyReport {
   readonly doubts: readonly Doubt[];
   readonly table: string;
   readonly rows: number;
-  /** Settled according to the history, including rows whose entries have expired. */
+  /** Settled according to the history, including rows whose entries have expired. A parked or filtered event is settled too. */
   readonly delivered: number;
   /** Stored as dead letters, and not yet settled in the history. */
   readonly deadLetters: number;
+  /** How many rows of those two counts wait as dead letters, and how many are skipped ones. Each is absent if there are none. */
+  readonly parked?: number;
+  readonly skipped?: number;
   /** The stream or an unfinished repair will deliver them. */
   readonly pending: number;
   /** Not judged: they predate the history, or `snapshotWhere` left them out. */

@@ -1,5 +1,5 @@
 import type { MissingRow, RepairReport, VerifyReport } from '@strandline/pipeline';
-import { amount, printable, table } from '../../output/text.js';
+import { amount, commandHint, printable, table } from '../../output/text.js';
 
 export function rowText({ id, key, type, undeliverable, changed }: MissingRow): string {
   const fields = [
@@ -13,12 +13,17 @@ export function rowText({ id, key, type, undeliverable, changed }: MissingRow): 
 }
 
 export function reportText(pipeline: string, report: VerifyReport): string {
-  const { missing, undeliverable, reformatted, uncompared } = report;
+  const { missing, undeliverable, reformatted, uncompared, parked = 0, skipped = 0 } = report;
   const accepted = (report.accepted ?? []).map(({ problem }) => `Accepted: ${printable(problem)}\n`).join('');
   if (uncompared !== undefined) return `${accepted}No row was compared. ${printable(uncompared)}\n`;
   const counts: readonly (readonly [number, string])[] = [
-    [report.delivered, 'delivered'],
-    [report.deadLetters, 'stored as dead letters'],
+    // The comparison reads only the ids of settled events, so it cannot tell these apart.
+    [
+      Math.max(0, report.delivered + report.deadLetters - parked - skipped),
+      'delivered, filtered or discarded',
+    ],
+    [parked, `parked, and not delivered yet: see ${commandHint(pipeline, 'dead-letters', 'list')}`],
+    [skipped, 'skipped, and kept as dead letters'],
     [report.pending, 'still to be delivered by the pipeline'],
     [
       report.preexisting,
@@ -31,7 +36,6 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     [missing, 'missing'] as const,
   ];
   const notes = [
-    'Parked, skipped, filtered, discarded and erased events count as delivered.',
     'Rows that have been deleted from the table cannot be checked.',
     ...(reformatted === undefined ? [] : [`Accepted ${amount(reformatted.accepted, 'reformatted row')}.`]),
     ...(reformatted === undefined || reformatted.refused === 0
