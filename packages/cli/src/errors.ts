@@ -9,7 +9,7 @@ export type CliErrorCode =
   | 'CLI_CONFIG_INVALID'
   /** The config file cannot be read, compiled or run. Fix the error shown. `--verbose` prints its stack. */
   | 'CLI_CONFIG_FAILED'
-  /** The config has no such pipeline, or has several to choose from. Pass `--pipeline` with one of the listed names. */
+  /** The config has no such pipeline, or has several that the command cannot cover at once. Pass `--pipeline` with one of the listed names. */
   | 'CLI_PIPELINE'
   /** The pipeline has no dead-letter store. Add `deadLetters` to its config. */
   | 'CLI_NO_DEAD_LETTERS'

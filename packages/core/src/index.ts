@@ -104,7 +104,12 @@ export {
 export { asSentence, gapRemedy, gapWaysOf, REPAIR_STEPS, type GapWays } from './remedy/index.js';
 export { CHECK_THE_SERVER, isServerAway } from './errors/server-away.js';
 export { timedBy, withAttempt, type FailedAttempts, type FailureHistory } from './errors/failure-history.js';
-export type { KeyCollation, KeyMapping, KeyMappingStore } from './ports/source/key-mapping.js';
+export {
+  givesSameKeys,
+  type KeyCollation,
+  type KeyMapping,
+  type KeyMappingStore,
+} from './ports/source/key-mapping.js';
 export { causesOf, cut, cutChain, joinCauses, MAX_CAUSES, splitCauses, withCauses } from './errors/causes.js';
 export { copyEvent, originalOf } from './events/event-copy.js';
 export { markAsRouter, routerKindOf } from './handler/router-mark.js';

@@ -13,8 +13,13 @@ stuck key, and [\`rebuild\`](#strandline-rebuild) after a bug. [The full list](#
 Every command takes \`-h, --help\` and \`--dotenv <file>\`. Commands marked _Loads the config_ also take:
 
 - \`-c, --config <file>\`: the config file. The default is the same as for [\`run\`](#strandline-run).
-- \`-p, --pipeline <name>\`: the pipeline to use, if the config defines several. Without it, \`status\`, \`doctor\` and \`prune\` use all of them.
+- \`-p, --pipeline <name>\`: the pipeline to use, if the config defines several.
 - \`--verbose\`: print stack traces with errors.
+
+Without \`--pipeline\`, the commands that only read cover all pipelines. So do \`run\`, \`setup\`, \`prune\`, \`retry-all\`, \`bookmark create\` and,
+if the pipelines share their keys, \`erase\`. A dry run covers the same pipelines as its command. If a command reports on several in turn, one that
+fails does not stop the others, and the exit code is the worst of them. Its JSON is then \`{ "pipelines": [] }\`, with each pipeline's usual
+result or its \`error.code\`. JSON lines get the field \`pipeline\`.
 
 Results go to stdout. Errors, prompts and logs go to stderr. Without a terminal, a command that needs confirmation fails unless you
 pass \`--yes\`. Scripts should rely on exit codes, error codes and \`--json\`, because the wording of messages can change.

@@ -5,7 +5,7 @@ type Flags = Readonly<Record<string, unknown>>;
 const always = (): boolean => true;
 const isDryRun = ({ dryRun }: Flags): boolean => dryRun === true;
 
-/** The commands that merely read, at least with some flags. Any other counts as a change, and so names its database before it acts. */
+/** The commands that merely read, at least with some flags, and so cover every pipeline. Any other counts as a change, and so names its database before it acts. */
 const MERELY_READS: Readonly<Record<string, (flags: Flags) => boolean>> = {
   health: always,
   init: isDryRun,

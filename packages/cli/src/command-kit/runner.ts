@@ -6,16 +6,28 @@ import { mustBeConfirmable } from './confirm.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
 import { setDefaultLevel } from '../output/log.js';
 import type { PipelineFlags } from './options.js';
-import { describeError } from '../output/print-error.js';
+import { describeError, isStrandlineError } from '../output/print-error.js';
 import { choosePipeline, readConfig, type ReadConfig, type Report } from '../config/read-config.js';
+import { JoinedOutput, type Format } from '../output/joined.js';
 import { notify, type Streams } from '../output/streams.js';
 
-/** How a command uses the config. If a requirement is not met, the command exits with the usage code. */
-interface CommandSpec<K extends Capability> {
+/**
+ * How a command uses the config. If a requirement is not met, the command exits with the usage code.
+ *
+ * Without `--pipeline`, the action of a command that merely reads is called for each pipeline. Any other command needs a single
+ * pipeline. So does its dry run, which must show what the same command would do.
+ */
+export interface CommandSpec<K extends Capability> {
   /** The client of the pipeline that the action receives. */
   readonly needs?: K;
-  /** Without `--pipeline`, use every pipeline of the config instead of requiring a single one. */
+  /** Call the action once, with every pipeline. */
   readonly allPipelines?: true;
+  /** Call the action for each of these pipelines, even if the command changes something. It may throw to refuse the config. */
+  readonly each?: (pipelines: Selection) => readonly Pipeline[];
+  /** For an output that is not simply text, or one JSON value with `--json`. */
+  readonly format?: Format;
+  /** The codes with which a pipeline answers that it lacks what the arguments name. That is an error only if no pipeline has it. */
+  readonly notHere?: readonly string[];
   /** Names a change that the action asks to confirm. Without a terminal or `--yes`, the config is not even loaded. */
   readonly confirms?: string | undefined;
   /** By default pipelines log only warnings, unless LOG_LEVEL is set. This keeps their usual level. */
@@ -31,9 +43,19 @@ export interface CommandContext<Client> {
   readonly streams: Streams;
   /** Every pipeline of the config, whichever is selected. An action that uses another one stops it. */
   readonly configured: readonly Pipeline[];
+  /** The action is called for other pipelines too. */
+  readonly isOneOfSeveral?: boolean;
 }
 
-type Selection = readonly [Pipeline, ...Pipeline[]];
+export type Selection = readonly [Pipeline, ...Pipeline[]];
+
+/** The `each` of a command that changes something in every pipeline. */
+export const everyPipeline = (pipelines: Selection): Selection => pipelines;
+
+/** Of several results, the command exits with the first in this list. */
+const WORST_FIRST = (['fault', 'usage', 'missing', 'interrupted', 'unknown'] as const).map(
+  (name) => exitCodes[name],
+);
 
 /** The body of a command. It may resolve with an exit code; the default is success. */
 export type Action<Client> = (
@@ -58,7 +80,7 @@ export class CommandRunner {
 
   /** Loads the config, calls the action with pipelines that are not started, prints any error and sets `exitCode`. */
   async run<K extends Capability = never>(
-    options: PipelineFlags & { readonly yes?: true },
+    options: PipelineFlags & { readonly yes?: true; readonly dryRun?: true },
     spec: CommandSpec<K>,
     action: Action<NonNullable<Pipeline[K]>>,
   ): Promise<void> {
@@ -78,38 +100,63 @@ export class CommandRunner {
     if (spec.keepLogLevel !== true) setDefaultLevel('warn');
     const config = await readConfig(options.config, report, notify.bind(undefined, streams.stderr));
     if (config === null) return;
-    let pipelines: Selection;
-    let client: NonNullable<Pipeline[K]>;
+    const readsEach = !this.changesSomething && options.dryRun !== true;
+    let calls: readonly Selection[];
     try {
-      pipelines = select(config, options.pipeline, spec.allPipelines === true);
-      client = spec.needs === undefined ? (undefined as never) : requireCapability(pipelines[0], spec.needs);
+      calls = select(config, options.pipeline, readsEach ? { each: everyPipeline, ...spec } : spec);
     } catch (error) {
       report(error);
       return;
     }
+    const selected = calls.flat();
+    if (this.changesSomething) for (const line of actingOn(selected)) notify(streams.stderr, line);
 
-    if (this.changesSomething) for (const line of actingOn(pipelines)) notify(streams.stderr, line);
-    // The pipelines that an error may concern.
-    let concerned: Selection = pipelines;
+    const isOneOfSeveral = calls.length > 1;
+    const format = spec.format ?? (options.json === true ? 'json' : 'text');
+    const joined = isOneOfSeveral ? new JoinedOutput(streams.stdout, format) : null;
+    const lacking: (() => void)[] = [];
+    const call = async (pipelines: Selection): Promise<ExitCode> => {
+      const [first] = pipelines;
+      // The pipelines that an error may concern, and its exit code.
+      let [concerned, code]: [Selection, ExitCode] = [[first], exitCodes.usage];
+      try {
+        const client = spec.needs === undefined ? (undefined as never) : requireCapability(first, spec.needs);
+        code = exitCodes.fault;
+        if (spec.checksEnvironment !== true)
+          for (const pipeline of pipelines) {
+            concerned = [pipeline];
+            await checkEnvironment(pipeline);
+          }
+        concerned = pipelines;
+        const own = joined === null ? streams : { ...streams, stdout: joined.of(first.name) };
+        const context = { pipeline: first.name, client, streams: own, configured: config.pipelines };
+        return (await action({ ...context, isOneOfSeveral }, pipelines)) ?? exitCodes.stopped;
+      } catch (error) {
+        const names = concerned.map(({ name }) => name);
+        const where = code === exitCodes.usage ? undefined : `pipeline ${names.join(', ')}`;
+        const print = (): void => {
+          report(error, where, names.length === 1 ? names[0] : undefined);
+          joined?.failed(first.name, error);
+        };
+        const isNotHere = isStrandlineError(error) && spec.notHere?.includes(error.code) === true;
+        if (isNotHere && lacking.push(print) < calls.length) return exitCodes.stopped;
+        for (const printOne of isNotHere ? lacking : [print]) printOne();
+        return code;
+      }
+    };
     try {
-      if (spec.checksEnvironment !== true)
-        for (const pipeline of pipelines) {
-          concerned = [pipeline];
-          await checkEnvironment(pipeline);
-        }
-      concerned = pipelines;
-      this.exitCode =
-        (await action(
-          { pipeline: pipelines[0].name, client, streams, configured: config.pipelines },
-          pipelines,
-        )) ?? exitCodes.stopped;
+      const codes: ExitCode[] = [];
+      // Lines can be mixed, and those of `tail` have no end to wait for.
+      if (format === 'lines') codes.push(...(await Promise.all(calls.map(call))));
+      else for (const pipelines of calls) codes.push(await call(pipelines));
+      await joined?.end();
+      this.exitCode = WORST_FIRST.find((code) => codes.includes(code)) ?? exitCodes.stopped;
     } catch (error) {
       this.exitCode = exitCodes.fault;
-      const names = concerned.map(({ name }) => name);
-      report(error, `pipeline ${names.join(', ')}`, names.length === 1 ? names[0] : undefined);
+      report(error);
     } finally {
       // Closes the connections that the action opened. A failure to close does not change the result.
-      await Promise.all(pipelines.map((pipeline) => pipeline.stop().catch(() => undefined)));
+      await Promise.allSettled(selected.map((pipeline) => pipeline.stop()));
     }
   }
 }
@@ -120,8 +167,15 @@ async function checkEnvironment(
   await pipeline[CHECK_ENVIRONMENT]?.();
 }
 
-function select(config: ReadConfig, name: string | undefined, all: boolean): Selection {
-  if (!all) return [choosePipeline(config, name)];
+/** The pipelines of each call of the action. */
+function select(
+  config: ReadConfig,
+  name: string | undefined,
+  { allPipelines, each }: CommandSpec<Capability>,
+): readonly Selection[] {
   // A config without pipelines does not load.
-  return (name === undefined ? config.pipelines : [choosePipeline(config, name)]) as Selection;
+  const all = config.pipelines as Selection;
+  if (name === undefined && allPipelines === true) return [all];
+  if (name === undefined && each !== undefined) return each(all).map((pipeline) => [pipeline]);
+  return [[choosePipeline(config, name)]];
 }

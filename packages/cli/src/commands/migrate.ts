@@ -25,15 +25,22 @@ export function addMigrate(program: Command, runner: CommandRunner): void {
     .description('print the SQL that creates or upgrades the tables of the SQL store')
     .option('--apply', 'run the migrations instead of printing them')
     .addHelpText('after', HELP)
-    .action((options: MigrateOptions) =>
-      runner.run(options, { keepLogLevel: true }, async ({ pipeline, streams }, [{ deadLetters }]) => {
+    .action((options: MigrateOptions) => {
+      /** By a script, the first pipeline that needs it. Pipelines usually share their tables, and a script must run only once. */
+      const printed = new Map<string, string>();
+      return runner.run(options, { keepLogLevel: true }, async ({ pipeline, streams }, [{ deadLetters }]) => {
         const apply = options.apply === true;
         const report = (await deadLetters?.migrate({ apply })) ?? null;
         const applied = apply && report !== null && report.sql !== '';
-        if (options.json === true) await written(streams.stdout, json({ pipeline, applied, ...report }));
-        else await written(verbatim(streams.stdout), `${textOf(report, applied)}\n`);
-      }),
-    );
+        if (options.json === true) return written(streams.stdout, json({ pipeline, applied, ...report }));
+        const text = textOf(report, applied);
+        const first = printed.getOrInsert(text, pipeline);
+        return written(
+          verbatim(streams.stdout),
+          first === pipeline ? `${text}\n` : `-- The same as for ${first}.\n`,
+        );
+      });
+    });
 }
 
 /** Always valid SQL, so that a deployment can pipe it into a client unconditionally. */

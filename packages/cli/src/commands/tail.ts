@@ -1,4 +1,4 @@
-import { recordOf, type OutboxEvent } from '@strandline/core';
+import { databaseOf, recordOf, type OutboxEvent } from '@strandline/core';
 import { shortKey, type LogTarget, type Pipeline } from '@strandline/pipeline';
 import { Option, type Command } from 'commander';
 import {
@@ -10,13 +10,15 @@ import {
 } from '../command-kit/options.js';
 import { resolveLogTarget, parseLogTarget, LOG_TARGET_HELP } from '../command-kit/log-target.js';
 import type { CommandRunner } from '../command-kit/runner.js';
+import { differenceOf } from '../config/same-database.js';
 import { untilStopped } from '../process/signals.js';
 import { writtenToReader, type Streams } from '../output/streams.js';
 import { json, printable } from '../output/text.js';
 
 const HELP = `
 Prints one line per event: commit time, key, type, id and position. It does not read or save an offset, and calls no
-handler. Press Ctrl-C to stop.
+handler. Press Ctrl-C to stop. Pipelines that read the same events are shown once, through the first of them. If some
+read others, each line begins with a pipeline's name, and --limit applies to each.
 ${LOG_TARGET_HELP}
 Exit codes:
   0    stopped by Ctrl-C, --limit or a closed pipe
@@ -35,9 +37,24 @@ export function addTail(program: Command, runner: CommandRunner): void {
     .option('--payload', 'include payloads')
     .addOption(new Option('--limit <count>', 'exit after this many events').argParser(parseLimit))
     .addHelpText('after', HELP)
-    .action((options: TailCommandOptions) =>
-      runner.run(options, {}, ({ streams }, [pipeline]) => tail(pipeline, options, streams, untilStopped())),
-    );
+    .action((options: TailCommandOptions) => {
+      let stop: AbortSignal | undefined;
+      return runner.run(options, { each: withOwnEvents, format: 'lines' }, ({ streams }, [pipeline]) =>
+        tail(pipeline, options, streams, (stop ??= untilStopped())),
+      );
+    });
+}
+
+/** Leaves out a pipeline for which an earlier one would print the same lines. A publication can filter the rows. */
+function withOwnEvents(pipelines: readonly Pipeline[]): Pipeline[] {
+  const viewOf = ({ source }: Pipeline): string =>
+    JSON.stringify([source.keyMapping?.contents, databaseOf(source)?.settings().publication]);
+  return pipelines.filter(
+    (one, at) =>
+      !pipelines
+        .slice(0, at)
+        .some((other) => differenceOf(one, other) === null && viewOf(one) === viewOf(other)),
+  );
 }
 
 interface TailCommandOptions extends PipelineFlags {

@@ -1,3 +1,5 @@
+import { databaseOf, givesSameKeys } from '@strandline/core';
+import type { Pipeline } from '@strandline/pipeline';
 import { parseUrl, schemasOfUrl } from '@strandline/sql';
 
 const PORTS: Readonly<Record<string, string>> = {
@@ -12,6 +14,23 @@ export function isSameDatabase(one: string, other: string): boolean {
   const [first, second] = [databaseIn(one), databaseIn(other)];
   if (first === null || first.place !== second?.place) return false;
   return first.suffix === second.suffix || first.suffix === undefined || second.suffix === undefined;
+}
+
+/** Why a key may name other events in one pipeline than in the other. Null if the config shows that it names the same. */
+export function differenceOf({ source: one }: Pipeline, { source: other }: Pipeline): string | null {
+  if (one === other) return null;
+  const [first, second] = [one, other].map((source) => {
+    const database = databaseOf(source);
+    const { url, database: name } = database?.settings() ?? {};
+    return database && (url ?? `${database.kind} ${database.address} ${name ?? ''}`);
+  });
+  if (first === undefined || second === undefined || (first !== second && !isSameDatabase(first, second)))
+    return 'their sources do not name the same database';
+  if (givesSameKeys(one.keyMapping, other.keyMapping)) return null;
+  const [own, others] = [one, other].map(({ keyMapping }) => keyMapping?.description ?? 'unknown');
+  return own === others
+    ? 'each computes its keys with code of its own'
+    : `their keys are ${String(own)}, and ${String(others)}`;
 }
 
 /** Null for any text that is not the URL of a database. */

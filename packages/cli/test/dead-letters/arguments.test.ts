@@ -23,6 +23,7 @@ const CONFIGS = {
   'one.mjs': `export default ${client('orders')};`,
   'two.mjs': `export default [${client('orders')}, ${client('mails')}];`,
   'none.mjs': `export default { ...${client('orders')}, deadLetters: null };`,
+  'mixed.mjs': `export default [{ ...${client('orders')}, deadLetters: null }, ${client('mails')}];`,
   'away.mjs': `export default { ...${client('orders')}, deadLetters: { waitingKeys: async () => [], retry: async () => {
     throw Object.assign(new Error('It is away. Start it.'), { code: 'LETTERS_UNAVAILABLE', remedy: 'Start it.' });
   } } };`,
@@ -104,8 +105,8 @@ describe('the arguments of dead-letters', () => {
     expect(stderr).toContain('Add --yes');
   });
 
-  test('--pipeline is required when there are several', async () => {
-    const unnamed = await deadLetters('two.mjs', 'list');
+  test('a change requires --pipeline when there are several', async () => {
+    const unnamed = await deadLetters('two.mjs', 'retry', '--key', 'a');
     expect(unnamed.exitCode).toBe(2);
     expect(unnamed.stderr).toMatch(
       /^strandline: CLI_PIPELINE\n {2}.* defines several pipelines\.\n {2}Select one with --pipeline: orders, mails\.\n$/,
@@ -121,6 +122,17 @@ describe('the arguments of dead-letters', () => {
     const { exitCode, stderr } = await deadLetters('none.mjs', 'list');
     expect(exitCode).toBe(2);
     expect(stderr).toMatch(/^strandline: CLI_NO_DEAD_LETTERS\n/);
+  });
+
+  test('a pipeline that fails hides no other, and decides the exit code', async () => {
+    const { exitCode, stdout, stderr } = await deadLetters('mixed.mjs', 'list', '--json');
+    expect([exitCode, stderr]).toEqual([2, expect.stringContaining('orders has no dead-letter store')]);
+    expect(JSON.parse(stdout)).toMatchObject({
+      pipelines: [
+        { pipeline: 'orders', error: { code: 'CLI_NO_DEAD_LETTERS' } },
+        { pipeline: 'mails', letters: [] },
+      ],
+    });
   });
 
   test('a store error exits with 1, and prints its code and remedy', async () => {

@@ -19,6 +19,9 @@ const record = z.object({
   completed: z.array(z.object({ first: z.string(), last: z.string() })),
 });
 
+/** What the command exports from a config with several pipelines. */
+const several = z.object({ pipelines: z.array(z.looseObject({ pipeline: z.string() })) });
+
 const newerRecord = z.object({ format: record.shape.format, version: z.int().gt(1) });
 
 /** Serializes an offset as JSON, for a backup. */
@@ -27,9 +30,12 @@ export function exportText(pipeline: string, { identity, watermark, completed }:
   return `${JSON.stringify({ ...head, identity, watermark, completed }, null, 2)}\n`;
 }
 
-/** Throws `PIPELINE_IMPORT` unless the text is an export of this pipeline's offset. */
+/** Throws `PIPELINE_IMPORT` unless the text has an export of this pipeline's offset. */
 export function importText(pipeline: string, text: string): OffsetChange {
-  const value = parse(text);
+  const whole = parse(text);
+  const all = several.safeParse(whole).data?.pipelines;
+  const value = all === undefined ? whole : all.find((one) => one.pipeline === pipeline && !('error' in one));
+  if (value === undefined) throw invalidExport(`has no offset of the pipeline ${JSON.stringify(pipeline)}`);
   const newer = newerRecord.safeParse(value);
   if (newer.success) {
     const problem = newerFormatProblem(

@@ -1,4 +1,11 @@
-import { advise, forPipeline, type Offset, type Remedy, type SourceIdentity } from '@strandline/core';
+import {
+  advise,
+  forPipeline,
+  givesSameKeys,
+  type Offset,
+  type Remedy,
+  type SourceIdentity,
+} from '@strandline/core';
 import { decodeProgress, isSameLog, recordsOf } from '@strandline/delivery';
 import { ErasedKeys } from '../history/erased-keys.js';
 import { HistoryNotes } from '../history/notes.js';
@@ -15,7 +22,7 @@ export interface Reader {
   readonly pipeline: string;
   /** Where the pipeline's next start would resume. This is always in the log, never in a snapshot or repair. */
   readonly offset: Offset;
-  /** Whether the pipeline gives each row the same key as the erasing pipeline does. Two key functions may differ, so they never count. */
+  /** Whether the pipeline gives each row the same key as the erasing pipeline does. A key function counts only if both configs share it. */
   readonly hasSameKeys: boolean;
   /** When its key mapping last changed, in ISO 8601. Empty if it never has. */
   readonly keysChangedAt: string;
@@ -85,7 +92,7 @@ export async function mayRead(
 }
 
 async function readerOf(
-  { config, store, lists, pruner, registry }: EraseContext,
+  { config, projections, store, lists, pruner, registry }: EraseContext,
   { pipeline, offset, identity }: KnownPipeline,
   own: KnownPipeline,
 ): Promise<Reader> {
@@ -117,7 +124,9 @@ async function readerOf(
       'it still has the copy of its startFrom events',
       advise`Let it run for a few seconds, in which it deletes that.`,
     );
-  const [keys, configured] = [await registry.keyMappingOf(pipeline), config.source.keyMapping?.description];
+  const { keyMapping } = config.source;
+  const [keys, configured] = [await registry.keyMappingOf(pipeline), keyMapping?.description];
+  const its = projections.find((one) => one.config.name === pipeline)?.config.source.keyMapping;
   if (pipeline === config.name && keys !== null && keys !== (configured ?? keys))
     throw unchecked(
       pipeline,
@@ -128,7 +137,8 @@ async function readerOf(
     pipeline,
     offset,
     hasSameKeys:
-      pipeline === config.name || (keys === configured && config.source.keyMapping?.isComputed !== true),
+      pipeline === config.name ||
+      (keys === configured && (keyMapping?.isComputed !== true || givesSameKeys(keyMapping, its))),
     keysChangedAt: notes.keysChangedAt,
     ledger: notes.all,
     erasedKeys: new ErasedKeys(lists, pipeline, notes),

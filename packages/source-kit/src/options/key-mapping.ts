@@ -18,6 +18,7 @@ export function tableKeyMapping(
   return {
     description: `${describeKey(outbox)} of ${table}${fold === undefined ? '' : ', folded'}`,
     isComputed: typeof key === 'function',
+    ...(typeof key === 'function' && { functions: [key] }),
     contents: { [table]: content.join(', ') },
     lacksTypes: outbox.type === undefined,
   };

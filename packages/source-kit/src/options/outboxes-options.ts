@@ -62,6 +62,7 @@ export function anyKeyMapping(mappings: readonly KeyMapping[]): KeyMapping {
   return {
     description: mappings.map(({ description }) => description).join(' and '),
     isComputed: mappings.some(({ isComputed }) => isComputed),
+    functions: mappings.flatMap(({ functions = [] }) => functions),
     contents: Object.fromEntries(mappings.flatMap(({ contents = {} }) => Object.entries(contents))),
     lacksTypes: mappings.every(({ lacksTypes }) => lacksTypes),
   };

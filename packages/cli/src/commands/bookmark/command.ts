@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { withJson, withPipeline, withYes, type PipelineFlags } from '../../command-kit/options.js';
 import { parseLogTarget, LOG_TARGET_HELP, resolveLogTarget } from '../../command-kit/log-target.js';
-import type { CommandRunner } from '../../command-kit/runner.js';
+import { everyPipeline, type CommandRunner } from '../../command-kit/runner.js';
 import { create, list, remove, show, type CreateOptions, type DeleteOptions } from './actions.js';
 
 const HELP = `
@@ -29,7 +29,7 @@ export function addBookmark(program: Command, runner: CommandRunner): void {
     )
     .addHelpText('after', LOG_TARGET_HELP)
     .action((name: string, options: CreateOptions) =>
-      runner.run(options, spec, async (context, [pipeline]) =>
+      runner.run(options, { ...spec, each: everyPipeline }, async (context, [pipeline]) =>
         create(context, name, {
           ...options,
           at: await resolveLogTarget(options.at ?? 'now', pipeline, context.streams),

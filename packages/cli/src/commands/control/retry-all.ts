@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { exitCodes } from '../../process/exit-codes.js';
 import { withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
-import type { CommandRunner } from '../../command-kit/runner.js';
+import { everyPipeline, type CommandRunner } from '../../command-kit/runner.js';
 import { written } from '../../output/streams.js';
 import { amount, commandHint, json } from '../../output/text.js';
 
@@ -20,7 +20,7 @@ export function addRetryAll(program: Command, runner: CommandRunner): void {
     .description('retry all parked, halted and backing-off keys now')
     .addHelpText('after', HELP)
     .action((options: PipelineFlags) =>
-      runner.run(options, {}, async ({ streams }, [pipeline]) => {
+      runner.run(options, { each: everyPipeline }, async ({ streams }, [pipeline]) => {
         const { name } = pipeline;
         const { parked, live, complete } = await pipeline.retryAll();
         const text = `${name}: released ${amount(parked, 'parked key')}, retried ${amount(live, 'halted or backing-off key')}\n`;

@@ -8,7 +8,7 @@ import {
   withFullKey,
   type PipelineFlags,
 } from '../../command-kit/options.js';
-import type { CommandRunner } from '../../command-kit/runner.js';
+import type { CommandRunner, CommandSpec } from '../../command-kit/runner.js';
 import { CliError } from '../../errors.js';
 import { explainKeys } from '../../inspect/explain-keys.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
@@ -34,6 +34,9 @@ Exit codes:
   5    a skipped or discarded event may still have reached the handler
 `;
 
+/** A dead letter's number, or an abbreviated key, usually belongs to one pipeline. */
+const NOT_HERE = ['CLI_NOTHING_FOUND', 'PIPELINE_KEY_UNKNOWN'];
+
 export function addDeadLetters(program: Command, runner: CommandRunner): void {
   const group = program
     .command('dead-letters')
@@ -42,11 +45,11 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
   const run = <Options extends PipelineFlags & { readonly key?: string; readonly group?: string }>(
     options: Options,
     command: (context: DeadLetterContext, options: Options) => Promise<ExitCode> | Promise<void>,
-    confirms?: string,
+    spec: CommandSpec<'deadLetters'> = {},
   ): Promise<void> =>
     runner.run(
       options,
-      { needs: 'deadLetters', keepLogLevel: true, confirms },
+      { needs: 'deadLetters', keepLogLevel: true, notHere: NOT_HERE, ...spec },
       async (context, [pipeline]) => {
         if (options.group !== undefined && context.client.groupOf === undefined)
           throw new CliError(
@@ -86,13 +89,13 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
       ]),
     )
     .action((options: RetryFlags) =>
-      run(options, retry, isEverything(options) ? 'Retrying all dead letters' : undefined),
+      run(options, retry, { confirms: isEverything(options) ? 'Retrying all dead letters' : undefined }),
     );
 
   withYes(withJson(withPipeline(group.command('skip'))))
     .description('skip the first dead letter of a key, and release the key')
     .requiredOption('-k, --key <key>', 'the event key')
-    .action((options: KeyOptions) => run(options, skip, 'Skipping a dead letter'));
+    .action((options: KeyOptions) => run(options, skip, { confirms: 'Skipping a dead letter' }));
 
   withYes(withFilter(withJson(withPipeline(group.command('discard')))))
     .description('discard the matching waiting and skipped dead letters of a key or a group')
@@ -102,12 +105,12 @@ export function addDeadLetters(program: Command, runner: CommandRunner): void {
     .action((options: DiscardOptions, command: Command) => {
       if ((options.key ?? options.group) === undefined)
         command.error("error: required option '-k, --key <key>' not specified, nor '--group <name>'");
-      return run(options, discard, 'Discarding dead letters');
+      return run(options, discard, { confirms: 'Discarding dead letters' });
     });
 
   withState(withFilter(withPipeline(group.command('export'))))
     .description('print full dead letters as JSON lines, in order within each key')
     .addOption(new Option('--limit <count>', 'maximum number of dead letters').argParser(parseLimit))
     .option('--json', 'no effect: the output is always JSON')
-    .action((options: ExportOptions) => run(options, exportLetters));
+    .action((options: ExportOptions) => run(options, exportLetters, { format: 'lines' }));
 }

@@ -25,7 +25,7 @@ const HEAD = ['NUMBER', 'KEY', 'EVENT', 'TYPE', 'STATE', 'REASON', 'ATTEMPTS', '
 
 /** Prints the matching dead letters, oldest first, without payloads. */
 export async function list(
-  { pipeline, client, streams, explain }: DeadLetterContext,
+  { pipeline, client, streams, explain, isOneOfSeveral }: DeadLetterContext,
   options: ListOptions,
 ): Promise<void> {
   const letters = await matching(client, options);
@@ -40,7 +40,8 @@ export async function list(
     letters.length === 0
       ? ''
       : table([[...HEAD, ...(client.groupOf ? ['GROUP'] : []), 'ERROR'], ...letters.map(row)]);
-  const more = next === null ? '' : `; next page: --after ${next}`;
+  const only = isOneOfSeveral === true ? `--pipeline ${pipeline} ` : '';
+  const more = next === null ? '' : `; next page: ${only}--after ${next}`;
   const shown = `${amount(letters.length, 'dead letter')} shown${more}\n`;
   const waiting = [...new Set(letters.filter(({ state }) => state === 'waiting').map(({ key }) => key))];
   const answers = await explain(waiting.slice(0, MAX_EXPLAINED));

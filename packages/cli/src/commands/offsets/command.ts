@@ -34,14 +34,14 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
     .command('offsets')
     .description('show or change the saved offset')
     .addHelpText('after', HELP);
-  const run = (options: ChangeOptions, action: Action<OffsetClient>): Promise<void> =>
-    runner.run(options, { needs: 'offset' }, action);
   const confirmed = (confirms: string, options: ChangeOptions, action: Action<OffsetClient>): Promise<void> =>
     runner.run(options, { needs: 'offset', confirms, checksEnvironment: true }, action);
 
   withJson(withPipeline(group.command('show')))
     .description('show the offset, the range of the log, and the offset that undo would restore')
-    .action((options: PipelineFlags) => run(options, (context) => show(context, options)));
+    .action((options: PipelineFlags) =>
+      runner.run(options, { needs: 'offset' }, (context) => show(context, options)),
+    );
 
   withJson(withPipeline(group.command('list')))
     .description('list the offsets of all pipelines and environments in the offset store')
@@ -104,12 +104,14 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
     .description('print the offset as JSON, for a backup')
     .option('--json', 'no effect: the output is always JSON')
     .action((options: PipelineFlags) =>
-      run(options, async ({ client, streams }) => written(streams.stdout, await client.export())),
+      runner.run(options, { needs: 'offset', format: 'json' }, async ({ client, streams }) =>
+        written(streams.stdout, await client.export()),
+      ),
     );
 
   withForce(withYes(withJson(withPipeline(group.command('import')))))
     .description('restore an exported offset')
-    .argument('<file>', 'a file written by offsets export')
+    .argument('<file>', 'a file written by offsets export, which may have other pipelines too')
     .action((file: string, options: ChangeOptions) =>
       confirmed('Importing an offset', options, async (context) => {
         const text = textOf(file);

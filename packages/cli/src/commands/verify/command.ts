@@ -85,9 +85,11 @@ export function addVerify(program: Command, runner: CommandRunner): void {
       ]),
     )
     .addHelpText('after', HELP)
-    .action((options: VerifyCommandOptions) =>
-      runner.run(options, { checksEnvironment: true }, ({ streams }, [pipeline]) =>
-        verify(pipeline, options, streams, untilStopped()),
-      ),
-    );
+    .action((options: VerifyCommandOptions) => {
+      // One Ctrl-C also ends the comparisons that have not begun.
+      let stop: AbortSignal | undefined;
+      return runner.run(options, { checksEnvironment: true }, ({ streams }, [pipeline]) =>
+        verify(pipeline, options, streams, (stop ??= untilStopped())),
+      );
+    });
 }

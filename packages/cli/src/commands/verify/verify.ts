@@ -159,7 +159,7 @@ class VerifyOutput {
 
   /** Keeps the JSON well-formed after an error. */
   async abandon(): Promise<void> {
-    if (this.#json && this.#hasRows) await this.#write(']}\n');
+    if (this.#json && this.#hasRows) await this.#write(`],"pipeline":${JSON.stringify(this.#pipeline)}}\n`);
   }
 
   /** A closed pipe, as after `head`, must neither stop a repair nor change the exit code. */

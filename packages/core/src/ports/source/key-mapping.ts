@@ -6,12 +6,20 @@ export interface KeyMapping {
   readonly description: string;
   /** A function computes the key, so the same description does not prove the same keys. */
   readonly isComputed: boolean;
+  /** Those functions. Pipelines that share them have the same keys. */
+  readonly functions?: readonly unknown[];
   /** By table, a text that changes with the mapping of the type or the payload. */
   readonly contents?: Readonly<Record<string, string>>;
   /** No type is mapped, so that of every event is null. */
   readonly lacksTypes?: boolean;
   /** Known once the source has opened a stream or a reader. Null if every spelling is a key of its own. */
   collation?(): KeyCollation | null;
+}
+
+/** Whether both are known to give each row the same key. Two functions with the same text may use different variables. */
+export function givesSameKeys(one: KeyMapping | undefined, other: KeyMapping | undefined): boolean {
+  if (one === undefined || one.description !== other?.description) return false;
+  return !one.isComputed || one.functions?.every((key, at) => key === other.functions?.[at]) === true;
 }
 
 /** The database treats several spellings of a key as equal, and the config does not say whether they are one key. */
