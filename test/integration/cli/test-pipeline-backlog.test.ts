@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { databaseKinds } from '@strandline/test-kit';
 import {
+  DeferError,
   definePipeline,
   memoryOffsets,
   mysql,
@@ -154,6 +155,14 @@ describe.each(databaseKinds)('testPipeline with a backlog on %s', (kind) => {
     await write('x');
     await expect(running.settled(), 'an event behind the failed one').rejects.toBe(error);
     await running.settled();
+  });
+
+  test('reports a failure although another key is deferred for good', async () => {
+    const error = new PermanentError('a bad event');
+    const handle = ({ key }: OutboxEvent) => Promise.reject(key === 'x' ? error : new DeferError(60_000));
+    const running = await start({ handle });
+    await write('dx');
+    await expect(running.settled()).rejects.toBe(error);
   });
 
   test('keeps rejecting once the events of a failed key fill the window', async () => {

@@ -520,6 +520,21 @@ describe('on postgres, an erasure', { timeout: 120_000 }, () => {
     expect((await first.erase({ key: '42' })).remains).toEqual([]);
   });
 
+  test('finds events in the history of an older pipeline that shares its key function', async () => {
+    const shop = await emptyOutbox('postgres');
+    const other = new RecoveryPipeline(shop.db, shop.storage);
+    const outbox = { ...OUTBOX, key: (row: { k: string }) => row.k };
+    await using older = other.define({ name: 'other', source: sourceOf(shop, { outbox }) });
+    await older.start();
+    await order(shop, 1, ANN);
+    await other.untilHandled(1);
+    await shop.db.run('delete from outbox');
+    await using newer = shop.define({ source: sourceOf(shop, { outbox }) });
+    await newer.start();
+    expect(await newer.erase({ key: ANN, pipelines: [older] })).toMatchObject({ ids: ['1'], remains: [] });
+    expect(await placesOf(shop, ANN)).toEqual([]);
+  });
+
   test('by an abbreviation prints the command with the full key', async () => {
     await using app = await VerifyProject.create(
       'postgres',
