@@ -117,7 +117,7 @@ describe('doctor', () => {
         '',
       ].join('\n'),
     );
-    expect(summaryText([examination, examination])).toBe('2 fail, 0 warn, 4 pass\n');
+    expect(summaryText([examination, examination])).toBe('1 fail, 0 warn, 2 pass\n');
   });
 
   test('keeps the line breaks of a remedy, and escapes control characters', () => {

@@ -28,16 +28,19 @@ export function examinationText(
   colors: Ansis,
   verbose = false,
 ): string {
-  const shown = examinations
-    .flatMap(({ pipeline, findings }) => findings.map((finding) => ({ ...finding, pipeline })))
-    .filter(({ result }) => verbose || result !== 'pass');
-  const shared = Map.groupBy(shown, ({ place, check, result, found, why }) =>
-    [place, check, result, found, why].join('\n'),
-  ).values() as Iterable<Owned[]> as Iterable<Shared>;
+  const shared = sharedOf(examinations).filter(([{ result }]) => verbose || result !== 'pass');
   const sections = Map.groupBy(shared, (all) => [...new Set(all.map(({ pipeline }) => pipeline))].join(', '));
   return [...sections]
     .map(([names, findings]) => `${colors.bold(printable(names))}\n${sectionText(findings, colors)}`)
     .join('\n');
+}
+
+function sharedOf(examinations: readonly Examination[]): Shared[] {
+  const all = examinations.flatMap(({ pipeline, findings }) => findings.map((one) => ({ ...one, pipeline })));
+  const alike = Map.groupBy(all, ({ place, check, result, found, why }) =>
+    [place, check, result, found, why].join('\n'),
+  );
+  return [...alike.values()] as [Owned, ...Owned[]][];
 }
 
 function sectionText(findings: readonly Shared[], colors: Ansis): string {
@@ -59,11 +62,11 @@ function findingText(shared: Shared, widest: number, colors: Ansis): string {
   return line + reason + steps.map((step) => `          ${colors.bold(step)}\n`).join('');
 }
 
-/** `1 fail, 2 warn, 31 pass` */
+/** `1 fail, 2 warn, 31 pass`. A shared finding counts once. */
 export function summaryText(examinations: readonly Examination[]): string {
-  const all = examinations.flatMap(({ findings }) => findings);
+  const all = sharedOf(examinations);
   const count = (result: Finding['result']): string =>
-    `${String(all.filter((finding) => finding.result === result).length)} ${result}`;
+    `${String(all.filter(([finding]) => finding.result === result).length)} ${result}`;
   return `${RESULTS.map(count).join(', ')}\n`;
 }
 
