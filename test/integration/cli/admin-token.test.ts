@@ -58,6 +58,17 @@ describe.runIf(process.platform === 'linux')('on a terminal', () => {
     const log = (): string => readFileSync(folder.file('log'), 'utf8');
     await waitUntil('it is ready', () => log().includes('ready: '));
     expect(log()).not.toContain(token);
+    expect(log()).toContain('"msg":"ready: running orders"');
+  });
+
+  test('run logs text, up to its last line', async () => {
+    await using folder = project();
+    const run = runOnTerminal(folder, '& echo $! > pid; wait $!');
+    await waitUntil('it is ready', () => run.stdout.includes('INFO: ready: running orders'));
+    process.kill(Number(readFileSync(folder.file('pid'), 'utf8')), 'SIGTERM');
+    expect(await run.exitCode()).toBe(0);
+    expect(run.stdout).toMatch(/INFO: orders: stopped/);
+    expect(run.stdout).not.toContain('"level"');
   });
 
   test('the generated token outlasts a restart by --watch', async () => {

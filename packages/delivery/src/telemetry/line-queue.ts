@@ -29,6 +29,8 @@ export interface LineSink {
 export class LineQueue {
   /** All lines that were dropped so far. */
   dropped = 0;
+  /** Rewrites each text before it is escaped. `strandline run` sets it on a terminal. */
+  format = (text: string): string => text;
   readonly #destination: LineSink;
   readonly #lines: string[] = [];
   /** The characters in `#lines`. */
@@ -45,7 +47,7 @@ export class LineQueue {
 
   /** Escapes the characters that a terminal would act on. */
   write(text: string): void {
-    const line = printableOutput(text);
+    const line = printableOutput(this.format(text));
     this.#lines.push(line);
     this.#size += line.length;
     this.#flushOrRetry();
@@ -79,7 +81,7 @@ export class LineQueue {
     try {
       this.#finishLine();
       if (this.dropped > this.#reported) {
-        this.#put(Buffer.from(this.#destination.notice(this.dropped - this.#reported)));
+        this.#put(Buffer.from(this.format(this.#destination.notice(this.dropped - this.#reported))));
         this.#reported = this.dropped;
       }
       for (const line of this.#lines) {

@@ -8,7 +8,7 @@ const SHARED: unique symbol = Symbol.for('strandline.stderr');
 const PINO_WARN = 40;
 
 /** What copies of the package from different releases may expect of each other's queue. */
-export type StderrQueue = Pick<LineQueue, 'write' | 'dropped'>;
+export type StderrQueue = Pick<LineQueue, 'write' | 'dropped' | 'format'>;
 
 /**
  * The queue in front of stderr. A process has one, even if it loads the package twice, as it does under Yarn's Plug'n'Play:

@@ -14,7 +14,7 @@ The console and the API need the token in STRANDLINE_ADMIN_TOKEN. If it is not s
 terminal. Without a terminal, they are not served.
 
 Ctrl-C or SIGTERM stops reading, waits for running handlers, saves the offsets and exits. A second signal exits
-immediately. Logs are JSON lines on stderr; nothing is logged to stdout.
+immediately. Logs go to stderr: as text on a terminal, and otherwise as JSON lines.
 
 Exit codes:
   0    every pipeline stopped cleanly

@@ -46,6 +46,8 @@ export async function run(
     stderrQueue().write(describeError(error, { where, verbose, pipeline }));
   };
 
+  // Imported lazily, so that a deployed process does not load the formatter.
+  if (process.stderr.isTTY) stderrQueue().format = (await import('../../output/readable-log.js')).readable;
   const log = createLog(level);
   const { drain = null, generatedToken = randomBytes(24).toString('hex') } = asWatchedChild() ?? {};
   if (options.watch === true && drain === null) return watch(untilStopped(), log, generatedToken, exported);
