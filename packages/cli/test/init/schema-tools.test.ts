@@ -60,6 +60,34 @@ describe("the project's tool", () => {
   });
 });
 
+describe("Prisma's model", () => {
+  const datasource = (line: string): string => `datasource db {\n  provider = "postgresql"\n  ${line}\n}\n`;
+  const LISTS = datasource('schemas = ["public", "auth"]');
+
+  test.each<Files>([
+    { 'prisma/schema.prisma': LISTS },
+    { 'schema.prisma': LISTS },
+    { ...npm('prisma'), 'prisma/schema/main.prisma': LISTS, 'prisma/schema/orders.prisma': '' },
+    { 'prisma.config.ts': "export default { schema: 'db/models' };", 'db/models/base/source.prisma': LISTS },
+    {
+      'package.json': '{"devDependencies": {"prisma": "6"}, "prisma": {"schema": "./db/app.prisma"}}',
+      'db/app.prisma': LISTS,
+    },
+  ])('names its schema if the datasource lists some, in %j', (files) => {
+    expect(textOf(files)).toMatch(/schema\.prisma:\n[^]*outbox"\)\n {2}@@schema\("public"\)\n\}/);
+  });
+
+  test('asks for a schema that the list lacks', () => {
+    expect(textOf({ 'schema.prisma': LISTS }, { ...POSTGRES, schema: 'shop' })).toMatch(
+      /"shop" to the datasource's schemas[^]*@@schema\("shop"\)/,
+    );
+  });
+
+  test.each(['', '// schemas = ["public"]'])('names none beside the line %j', (line) => {
+    expect(textOf({ 'schema.prisma': datasource(line) })).not.toContain('@@schema');
+  });
+});
+
 describe('the advice', () => {
   test('without a known tool is one sentence, and only for a new table', () => {
     expect(adviceIn({})).toMatchObject([

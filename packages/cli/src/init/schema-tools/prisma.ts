@@ -47,6 +47,20 @@ function isVersion8(project: Project): boolean {
   return project.has({ packages: ['@prisma/orm-postgres'] });
 }
 
+/**
+ * The text of the datasource's `schemas`, or null. Prisma requires `@@schema` on every model if there is such a list, and refuses it
+ * otherwise. The schema can be a folder of files, and a config can name its place.
+ */
+function listedSchemas(project: Project): string | null {
+  const config = project.textOf(...project.find('prisma.config.*', '.config/prisma.*'), 'package.json');
+  const named = /\bschema["']?\s*:\s*["'`]([^"'`]+)["'`]/.exec(config)?.[1];
+  const found =
+    named === undefined ? [] : project.find(named.endsWith('.prisma') ? named : `${named}/**/*.prisma`);
+  const files = found.length > 0 ? found : project.find('schema.prisma', 'prisma/**/*.prisma');
+  const text = project.textOf(...files).replaceAll(/(?<=^|\s)\/\/.*/gm, '');
+  return /^\s*datasource\s[^}]*?\bschemas\s*=\s*(\[[^\]]*\])/m.exec(text)?.[1] ?? null;
+}
+
 /** Prisma 6 and 7. */
 export const prisma: SchemaTool = {
   name: 'Prisma',
@@ -56,12 +70,14 @@ export const prisma: SchemaTool = {
       packages: ['prisma', '@prisma/client'],
       files: ['prisma/schema.prisma', 'schema.prisma', 'prisma.config.ts'],
     }),
-  model: ({ flavour }) => [
-    {
-      why: 'Prisma drops a table that has no model. Add this one to schema.prisma:',
-      text: flavour === 'postgres' ? POSTGRES : MYSQL,
-    },
-  ],
+  model({ flavour, schema }, project) {
+    const why = 'Prisma drops a table that has no model. Add this one to schema.prisma';
+    const listed = flavour === 'postgres' ? listedSchemas(project) : null;
+    if (listed === null) return [{ why: `${why}:`, text: flavour === 'postgres' ? POSTGRES : MYSQL }];
+    const name = JSON.stringify(schema);
+    const unlisted = listed.includes(name) ? '' : `, and ${name} to the datasource's schemas`;
+    return [{ why: `${why}${unlisted}:`, text: `${POSTGRES.slice(0, -1)}  @@schema(${name})\n}` }];
+  },
   migration(statements) {
     const time = new Date().toISOString().replaceAll(/\D/g, '').slice(0, 14);
     return {

@@ -1,3 +1,4 @@
+import { globSync } from 'node:fs';
 import path from 'node:path';
 import { readTextFile } from '@strandline/core/files';
 import { isFile } from '../../config/find-config.js';
@@ -20,6 +21,7 @@ export function projectIn(directory: string): Project {
   );
   return {
     textOf,
+    find: (...patterns) => globSync(patterns, { cwd: directory, exclude: ['**/node_modules'] }),
     has: ({ packages = [], files = [] }) =>
       packages.some((name) => Object.hasOwn(listed, name) || required.has(name)) ||
       files.some((file) => isFile(path.join(directory, file))),

@@ -25,6 +25,8 @@ export interface Project {
   majorVersionOf(name: string): number | null;
   /** The text of these files. Those that are missing or unreadable count as empty. */
   textOf(...files: readonly string[]): string;
+  /** The paths that match these glob patterns. */
+  find(...patterns: readonly string[]): string[];
 }
 
 /** A program that makes a database fit the application's models, and so may drop tables for which it has none. */
