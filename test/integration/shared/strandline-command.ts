@@ -140,7 +140,7 @@ export class StrandlineCommand {
 
   async says(text: string): Promise<void> {
     while (!this.stderr.includes(text)) {
-      if (this.child.exitCode !== null)
+      if (this.child.exitCode !== null || this.child.signalCode !== null)
         throw new Error(`It ended and did not say ${text}, but:\n${this.stderr}`);
       await Promise.race([once(this.child.stderr, 'data'), this.#closed]);
     }

@@ -18,6 +18,7 @@ import { describeError } from '../output/print-error.js';
 import { colorsFor, written, type Streams } from '../output/streams.js';
 import { json, printable } from '../output/text.js';
 import { exitCodes, type ExitCode } from '../process/exit-codes.js';
+import { wakeWatchers } from '../process/watched.js';
 import { findLogins, type Logins } from '../setup/login.js';
 import { planReset, resetPlanText, type ResetPlan } from '../setup/reset-plan.js';
 import { Setup } from '../setup/setup.js';
@@ -112,8 +113,9 @@ export function addSetup(program: Command, runner: CommandRunner): void {
     .addHelpText('after', HELP)
     .action(async (flags: SetupFlags) => {
       let logins: Logins;
+      let file: string;
       try {
-        const file = findConfig(flags.config, process.cwd(), () => undefined);
+        file = findConfig(flags.config, process.cwd(), () => undefined);
         logins = await findLogins(file, flags, runner.envFile);
       } catch (error) {
         runner.streams.stderr.write(describeError(error, { verbose: flags.verbose === true }));
@@ -123,6 +125,7 @@ export function addSetup(program: Command, runner: CommandRunner): void {
       }
       const spec = { allPipelines: true, checksEnvironment: true } as const;
       await runner.run(flags, spec, ({ streams }, pipelines) => run(pipelines, logins, flags, streams));
+      if (flags.sql !== true && runner.exitCode === exitCodes.stopped) wakeWatchers(file);
     });
 }
 

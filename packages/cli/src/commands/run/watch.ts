@@ -67,7 +67,7 @@ export async function watch(
     const exited = once(child, 'exit').then(() => {
       if (draining.signal.aborted || stop.aborted) return;
       files.addFolders();
-      log.warn({ exitCode: child.exitCode }, 'stopped; waiting for a file to change');
+      log.warn({ exitCode: child.exitCode }, 'stopped; waiting for a file to change, or for a set-up');
     });
     const file = await files.nextChange(stop);
     draining.abort();
