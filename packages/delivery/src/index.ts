@@ -46,6 +46,7 @@ export { storedAs, type PipelineConfig } from './config/config.js';
 export { derivedPartOf, derivedScope, joinName, splitName } from './environment/scope.js';
 export { isBeingSaved } from './commands/being-saved.js';
 export type { Environment, EnvironmentIdentity, Standing } from './config/environment-port.js';
+export { definedPipelines } from './environment/defined.js';
 export { databaseIn } from './environment/place.js';
 export { LINE_NOTE, recordPlace, SET_UP_NOTE } from './environment/record.js';
 export { env } from './config/environment.js';

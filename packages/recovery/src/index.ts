@@ -66,7 +66,7 @@ export type {
   VerifyReport,
 } from './verify/report.js';
 export { acceptShownOrder } from './first-start/accepted-order.js';
-export { checkFirstStart } from './first-start/first-start.js';
+export { checkFirstStart, followsLine } from './first-start/first-start.js';
 export { DoubtError, LogDoubts } from './coverage/log-doubts.js';
 export { countUnread, readUnreadIds } from './repair/unread-ids.js';
 export {

@@ -11,12 +11,13 @@ import {
   redisOffsets,
   setup,
   type OutboxEvent,
+  type Pipeline,
   type PipelineOptions,
 } from 'strandline';
 import { testPipeline } from 'strandline/testing';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { environmentServer, type EnvironmentServer } from '../shared/environment-server.js';
-import { CommandFolder, CONFIG } from '../shared/strandline-command.js';
+import { BIN, CommandFolder, CONFIG } from '../shared/strandline-command.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'aggregate_id', payload: 'payload' };
 const RESTORE_THEN_RESET = /restore[^]*`strandline setup --reset --pipeline orders`/;
@@ -72,7 +73,7 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       expect(handled.splice(0)).toEqual(amounts);
     };
     return {
-      ...{ url, log, handled, define, has },
+      ...{ url, log, handled, define, has, offsetStore: offsets },
       pay: (...amounts: number[]) => at.pay(name, ...amounts),
       async setUp(reset = false, more = {}) {
         await using pipeline = define(more);
@@ -143,6 +144,121 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
       ...statements,
     );
   }
+
+  describe.runIf(kind !== 'mariadb')('startFrom where the other pipeline has never run', () => {
+    const second = (more = {}) => ({
+      name: 'second',
+      startFrom: { pipeline: 'orders', at: 'earliest', ...more },
+    });
+    const BOOKMARK = { at: { bookmark: 'launch' } };
+
+    async function diagnosis(pipeline: Pipeline) {
+      const findings = await pipeline.diagnoseStores({
+        signal: new AbortController().signal,
+        log: new TestLog(),
+      });
+      return findings.find(({ check }) => check === 'pipeline-start-from');
+    }
+
+    /** Sets up both pipelines. The first gets a handler of its own, so `has` sees only the second's events. */
+    async function setUpBoth(shop: ReturnType<typeof environment>, name: string, options: object, more = {}) {
+      const both = [shop.define(options), shop.define({ handle: () => undefined })] as const;
+      return { both, report: await setup(both, { url: server.url(name), ...more }) };
+    }
+
+    test('delivers each row once beside the other, also after a reset', async () => {
+      await server.create('beside');
+      const shop = environment('beside');
+      await shop.pay(1);
+      for (const [reset, amounts] of [
+        [false, [1, 2, 3]],
+        [true, [1, 2, 3, 4, 5]],
+      ] as const) {
+        const { both, report } = await setUpBoth(shop, 'beside', second(), { reset });
+        expect(report, JSON.stringify(report)).toMatchObject({ complete: true });
+        await shop.pay(amounts.length - 1);
+        expect(await diagnosis(both[0])).toMatchObject({ result: 'pass' });
+        await Promise.all(both.map((one) => one.start()));
+        await shop.pay(amounts.length);
+        await shop.has([...amounts]);
+        await waitUntil('it has caught up', () => both[0].status().startFrom?.caughtUp === true);
+        await Promise.all(both.map((one) => one.stop()));
+      }
+    });
+
+    test.each([
+      ['earliest', {}, [1]],
+      ['bookmark', BOOKMARK, []],
+      ['time', { at: { time: '2020-01-01T00:00:00Z' } }, []],
+    ])('at %s delivers the same rows if the other starts first', async (form, at, older) => {
+      await server.create(form + 'later');
+      const shop = environment(form + 'later');
+      if (older.length > 0) await shop.pay(...older);
+      await setUpBoth(shop, form + 'later', second(at));
+      await shop.pay(2);
+      await shop.delivers([2, 3]);
+      await shop.delivers([...older, 2, 3, 4], second(at));
+    });
+
+    test('continues with the table after a crash in its first start, although the other has run since', async () => {
+      await server.create('crashed');
+      const shop = environment('crashed');
+      await shop.pay(1);
+      await setUpBoth(shop, 'crashed', second());
+      const offsets = shop.offsetStore();
+      offsets.claim = () => Promise.reject(new Error('crash'));
+      expect(await shop.refusal({ ...second(), offsets })).toContain('crash');
+      await shop.delivers([2]);
+      await shop.delivers([1, 2, 3], second());
+    });
+
+    test('stops if the other has run since, and its history is gone', async () => {
+      await server.create('gone');
+      const shop = environment('gone');
+      await setUpBoth(shop, 'gone', second());
+      await shop.delivers([1]);
+      const store = isPostgres ? 'strandline' : 'strandline_gone';
+      await runSql(
+        server.url('gone'),
+        ...['spans', 'owners'].map((one) => `delete from ${store}.strandline_history_${one}`),
+      );
+      expect(await shop.refusal(second())).toContain('no history of the pipeline orders');
+    });
+
+    test('stops if the SQL store is lost, and only the offset shows that the other has run', async () => {
+      const shop = await created('storeless');
+      await shop.delivers([1]);
+      await runSql(
+        server.url('storeless'),
+        isPostgres ? 'drop schema strandline cascade' : 'drop database strandline_storeless',
+      );
+      await using added = shop.define(second());
+      await setup(added, { url: server.url('storeless') });
+      expect(await shop.refusal(second())).toContain('no history of the pipeline orders');
+    });
+
+    test('needs no pipeline of that name in a new database, but takes it for a mistake where others have run', async () => {
+      await server.create('retired');
+      const shop = environment('retired');
+      await setUpBoth(shop, 'retired', second({ pipeline: 'former' }));
+      await shop.delivers([1]);
+      await shop.delivers([1, 2], second({ pipeline: 'former' }));
+      const third = { ...second({ pipeline: 'ordres' }), name: 'third' };
+      await setup(shop.define(third), { url: server.url('retired') });
+      expect(await diagnosis(shop.define(third))).toMatchObject({ result: 'fail' });
+      expect(await shop.refusal(third)).toContain('no history of the pipeline ordres');
+    });
+
+    test('asks before it delivers rows that may precede its bookmark', async () => {
+      await server.create('precedes');
+      const shop = environment('precedes');
+      await shop.pay(1);
+      await setUpBoth(shop, 'precedes', second(BOOKMARK));
+      expect(await shop.refusal(second(BOOKMARK))).toContain('setup --start snapshot --pipeline second');
+      await setup(shop.define(second(BOOKMARK)), { url: server.url('precedes'), start: 'snapshot' });
+      await shop.delivers([1, 2], second(BOOKMARK));
+    });
+  });
 
   describe('the first start', () => {
     test('delivers the rows since a set-up that was repeated, and they can be verified and rebuilt', async () => {
@@ -375,11 +491,30 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', { timeout: 120
         expect(answer.code, answer.stdout + answer.stderr).toBe(0);
         return answer;
       },
+      start: (...args: string[]) =>
+        folder.start(args, {
+          program: [process.execPath, BIN],
+          env: { STRANDLINE_DATABASE_URL: server.url(name, 'strandline') },
+        }),
       handled: () => readFileSync(folder.file('handled'), 'utf8'),
     };
   }
 
   describe('setup', () => {
+    test.runIf(isPostgres)('--reset lets a run --watch that has stopped go on', async () => {
+      const shop = await created('watched');
+      await shop.delivers([1]);
+      await server.recreate('watched', 'database');
+      const folder = project('watched');
+      const run = folder.start('run', '--watch');
+      await run.says('waiting for a file to change');
+      const reset = folder.start('setup', '--reset', '--yes', '--url', server.url('watched'));
+      expect(await reset.exitCode(), reset.stdout + reset.stderr).toBe(0);
+      await run.says('ready: running orders');
+      run.child.kill('SIGTERM');
+      expect(await run.exitCode()).toBe(0);
+    });
+
     test('--sql prints a repeatable migration, whose first part fits another database', async () => {
       await created('script');
       await server.create('script_next');

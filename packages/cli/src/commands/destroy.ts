@@ -17,6 +17,9 @@ Removes the replication slot, publication or consumer group, the offset and book
 dead-letter, history and inbox tables. Undelivered events and dead letters cannot be delivered afterwards. The outbox, the
 tables themselves and anything that another pipeline uses are kept. It is safe to run again.
 
+It also keeps the database user, an offset that another server has saved, and the inbox's records if the pipeline has never run in
+this database. It does not find an inbox that has its own name, or is inside a wrapper function.
+
 Exit codes:
   0    success, or nothing to remove
   1    refused or failed, or a privileged user must run a statement

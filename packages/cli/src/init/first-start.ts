@@ -12,6 +12,8 @@ export interface SetupRequest {
   readonly isNew: boolean;
   readonly isConsumer: boolean;
   readonly isSnapshot: boolean;
+  /** A start of some pipeline would ask a question, so one that seems never to have run may have. */
+  readonly isInDoubt: boolean;
   /** Whether an outbox that has rows gets a starting line. Under `init` it never does. */
   readonly mayDraw: (() => Promise<boolean>) | undefined;
 }
@@ -31,7 +33,7 @@ export async function noteFirstStart(
   configured: Configured,
   choice: Choice,
   { admin, knowsLogin }: { readonly admin: ConnectionTarget; readonly knowsLogin: boolean },
-  { wasReset, isNew, isConsumer, isSnapshot, mayDraw }: SetupRequest,
+  { wasReset, isNew, isConsumer, isSnapshot, isInDoubt, mayDraw }: SetupRequest,
 ): Promise<NotedStart> {
   const { options, database, settings } = configured;
   const nothing = { notes: [], record: null };
@@ -40,6 +42,7 @@ export async function noteFirstStart(
   const own = (databaseOf(source) ?? database).store('own');
   const isOpen = settings.start === null && options.startFrom === undefined;
   const hasTable = settings.tables.length > 0;
+  const startFrom = hasTable && (isSnapshot || !isInDoubt) ? options.startFrom : undefined;
   try {
     const reader = await openDatabase(
       knowsLogin && settings.url !== null ? parseTarget(settings.url) : admin,
@@ -49,7 +52,8 @@ export async function noteFirstStart(
       wasReset: wasReset || isNew,
       isNew,
       isConsumer,
-      isSnapshot: isSnapshot && isOpen,
+      isSnapshot: isSnapshot && (isOpen || startFrom !== undefined),
+      startFrom,
     };
     const record = await recordSetup(options.deadLetters ?? own, name, database, found, {
       source,
@@ -58,7 +62,7 @@ export async function noteFirstStart(
       isBinding: isOpen,
       mayDraw: isOpen && hasTable ? mayDraw : undefined,
     });
-    return record === null || !isOpen
+    return record === null || !(isOpen || startFrom)
       ? nothing
       : { notes: [startText(configured, record, mayDraw === undefined)], record };
   } catch (error) {

@@ -74,6 +74,7 @@ export class Beginning {
           isNew: answers.newEnvironment === true,
           isConsumer,
           isSnapshot,
+          isInDoubt: found.some((other) => other.doubt !== null),
         };
         await this.#drawLine(one, choice, request);
         if (answers.acceptOrder === true && !(knowsLogin && (await one.acceptShownOrder?.())))
@@ -142,12 +143,12 @@ function isOfMove({ commands }: StrandlineError): boolean {
 export function mustFollowLine({ name, settings, options }: Configured): void {
   if (
     settings.start === 'snapshot' ||
-    (settings.start === null && !options.startFrom && settings.tables.length > 0)
+    ((settings.start === null || options.startFrom) && settings.tables.length > 0)
   )
     return;
   throw new SetupError(
     'SETUP_CHOICE',
     `--start snapshot does not apply to ${name}, because its config decides where it begins, or has no outbox table. Nothing was changed.`,
-    'Remove start, firstStart or startFrom from the config, or name the other pipelines with --pipeline.',
+    'Remove start or firstStart from the config, or name the other pipelines with --pipeline.',
   );
 }

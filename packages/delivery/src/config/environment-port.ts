@@ -40,6 +40,8 @@ export interface Environment {
   scope(): Promise<string>;
   /** A new pipeline never gets a name without a scope, so this one has run. */
   hasPlainName(): Promise<boolean>;
+  /** Whether another pipeline has run in this database, or its start would ask about that, as when the SQL store was lost. */
+  mayHaveRun(name: string): Promise<boolean>;
   /** To be called when the pipeline's rows in the SQL store have been deleted. */
   forget(): void;
   /** The pipeline's latest offset for a database of this name in another cluster, and the steps that bring its SQL store here. */

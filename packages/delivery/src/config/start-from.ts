@@ -3,7 +3,7 @@ import { z } from 'zod';
 
 /** Makes a new pipeline begin in the history of another one, which has the same outbox, mapping and stores. */
 export interface StartFromOptions {
-  /** The name of the other pipeline, which may be running or stopped. */
+  /** The name of the other pipeline, which may be running or stopped. Where it has never run, this one starts with the outbox's rows. */
   readonly pipeline: string;
   /** The first event is the one after this point: a bookmark of that pipeline, a time, a position, or its first event. */
   readonly at:

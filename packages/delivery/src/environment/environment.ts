@@ -8,7 +8,7 @@ import {
 import { bringStoreAlong } from '../checkpoint/lost-store.js';
 import type { Environment, EnvironmentIdentity, Standing } from '../config/environment-port.js';
 import { isFenced } from '../support/fence.js';
-import { recordsOf } from '../support/progress.js';
+import { hadCheckpoint, recordsOf } from '../support/progress.js';
 import { decide, isFencedHere, withFits, type Decision } from './decide.js';
 import { moveOffset } from './move.js';
 import { movedAway, separating } from './questions.js';
@@ -165,6 +165,11 @@ export class RecordedEnvironment implements Environment {
 
   async hasPlainName(): Promise<boolean> {
     return (await this.scope()) === PLAIN;
+  }
+
+  async mayHaveRun(name: string): Promise<boolean> {
+    const { doubt, stored, offset } = await decide({ ...this.#around, name });
+    return doubt !== null || Boolean(stored.owner?.checkpoint) || hadCheckpoint(offset?.identity ?? {});
   }
 
   /** For an offset that is missing, or relies on no checkpoint. Another process may have reset the pipeline, which gives it a new id. */

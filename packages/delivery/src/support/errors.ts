@@ -69,7 +69,7 @@ export type PipelineErrorCode =
   | 'PIPELINE_LOG_UNCHECKED'
   /** 10,000 calls of `waitFor` are already waiting. Transient. Try again later, or use a shorter timeout. */
   | 'PIPELINE_WAITERS'
-  /** The pipeline in `startFrom` has no history or another mapping, or the range lacks events. Follow the message. */
+  /** The pipeline in `startFrom` has lost its history, is unknown here or has another mapping, or the range lacks events. Follow the message. */
   | 'PIPELINE_START_FROM'
   /** Two existing rows of one key have no known order. Set `outbox.snapshotOrder`, or accept their order as the message says. */
   | 'PIPELINE_ORDER_UNKNOWN'

@@ -23,6 +23,7 @@ import {
 } from '@strandline/delivery';
 import {
   checkFirstStart,
+  followsLine,
   isComparable,
   isNew,
   listsOf,
@@ -182,7 +183,7 @@ export async function diagnoseStores(
         judge: () => mapping,
       },
       {
-        /** Before the first start with `startFrom`: the other pipeline has a history, and the same mapping. */
+        /** Before the first start with `startFrom`: the other pipeline has a history and the same mapping, or has never run. */
         check: 'pipeline-start-from',
         why: 'A new pipeline with startFrom needs the history of the other pipeline, and the same outbox mapping.',
         judge: () => origin,
@@ -232,6 +233,10 @@ async function checkProgress(config: PipelineConfig): Promise<Verdict | null> {
 
 async function checkOrigin(config: PipelineConfig, request: DoctorRequest): Promise<Verdict | null> {
   if (config.startFrom === undefined || !(await isNew(config))) return null;
+  if (await followsLine(config))
+    return pass(
+      `the pipeline ${config.startFrom.pipeline} has no history here yet, so a start delivers the outbox's rows`,
+    );
   await Origin.find(config, config.startFrom, request);
   return pass(
     `the pipeline ${config.startFrom.pipeline} has a history with the same mapping; a start checks its range`,

@@ -19,6 +19,7 @@ import { listsOf } from '../history/notes.js';
 import type { StartingLine } from '../ledger/records.js';
 import { lineIn, readIfPresent } from '../ledger/starting-line.js';
 import { planFirstStart } from '../start-from/first-start.js';
+import { startsInTable } from '../start-from/table-start.js';
 import { checkLine } from './check-line.js';
 import { refuseLostStore } from './lost-store.js';
 import { checkRowsSinceSetup, planRowsSinceSetup } from './rows-since-setup.js';
@@ -28,7 +29,8 @@ import { adviseSetup } from './setup-advice.js';
  * A first start, in the order of its steps:
  *
  * 1. The runner enters the environment. That asks if the pipeline may not be new, and otherwise gives it its id.
- * 2. `beginningOf` finds that neither store has any progress, and reads the starting line.
+ * 2. `beginningOf` finds that neither store has any progress, and reads the starting line. With `startFrom` there is one only
+ *    if the other pipeline has never run.
  * 3. `checkLine` asks if the line no longer describes the outbox.
  * 4. With a line or `startFrom`, the events that precede the log are stored as a plan, and a first offset points to that. Otherwise the
  *    source chooses the first offset.
@@ -117,6 +119,12 @@ export async function checkFirstStart(
   return isNew;
 }
 
+/** For `doctor`: whether the first start delivers the rows that a starting line does not list. */
+export async function followsLine(config: PipelineConfig): Promise<boolean> {
+  const beginning = config.environment === undefined ? 'has run' : await beginningOf(config);
+  return beginning !== 'has run' && beginning.line !== null;
+}
+
 interface Beginning {
   readonly lists: IdListStore | undefined;
   /** Null if no set-up has drawn one, or if the config itself says where to start. */
@@ -136,8 +144,13 @@ async function beginningOf(config: PipelineConfig): Promise<Beginning | 'has run
   const found = { lists, line: null, hasOffset: offset !== null, isNew: false };
   if (lists === undefined || (await environment?.hasPlainName()) === true) return found;
   if (offset === null && owner === null) await refuseOrphanedHistory(config);
-  const isOpen = databaseOf(source)?.settings().start === null && startFrom === undefined;
-  return { ...found, line: isOpen ? lineIn(await readIfPresent(lists, name)) : null, isNew: owner === null };
+  const [settings, ledger] = [databaseOf(source)?.settings(), await readIfPresent(lists, name)];
+  const beginning = { ...found, isNew: owner === null };
+  if (startFrom === undefined)
+    return { ...beginning, line: settings?.start === null ? lineIn(ledger) : null };
+  const tables = settings?.tables ?? [];
+  const isInTable = offset === null && tables.length > 0 && (await startsInTable(config, ledger));
+  return { ...beginning, line: isInTable ? { tables, offset: lineIn(ledger)?.offset } : null };
 }
 
 async function refuseOrphanedHistory(config: PipelineConfig): Promise<void> {

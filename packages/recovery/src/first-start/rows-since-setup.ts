@@ -1,6 +1,7 @@
 import {
   advise,
   AS_ADMINISTRATOR,
+  databaseOf,
   givingUp,
   isUndeliverable,
   parseIdentity,
@@ -34,6 +35,7 @@ import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
 import { openContext, withRepairLock, type LockedContext, type VerifyContext } from '../verify/context.js';
 import { amendLine, lineIn } from '../ledger/starting-line.js';
+import { beginInTable } from '../start-from/table-start.js';
 import { requireOrder } from './accepted-order.js';
 
 /** Ids for each read of rows. */
@@ -64,6 +66,12 @@ export async function planRowsSinceSetup(
   try {
     await withRepairLock(context, async ({ confirmLock }) => {
       if ((await loadProgress(config)).offset !== null) return;
+      if (config.startFrom !== undefined)
+        await beginInTable(
+          await Ledger.read(lists, pipeline),
+          config.startFrom,
+          databaseOf(config.source)?.settings().tables ?? [],
+        );
       const ledger = await Ledger.read(lists, pipeline);
       const line = lineIn(ledger);
       if (line === null) return;

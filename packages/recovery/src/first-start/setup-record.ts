@@ -11,7 +11,7 @@ import {
   type Source,
   type TableStamp,
 } from '@strandline/core';
-import { PipelineError, recordPlace, type PipelineConfig } from '@strandline/delivery';
+import { PipelineError, recordPlace, type PipelineConfig, type StartFromOptions } from '@strandline/delivery';
 import { recordBoundaries } from '../history/boundaries.js';
 import { listsOf } from '../history/notes.js';
 import { inPages, Ledger } from '../ledger/ledger.js';
@@ -26,6 +26,7 @@ import {
   unseenTables,
   type Database,
 } from '../ledger/starting-line.js';
+import { noteBeforeOrigin } from '../start-from/table-start.js';
 import { stamped } from './stamped.js';
 
 /** Ids in each page of the list. */
@@ -44,6 +45,8 @@ export interface SetupFindings {
   readonly isConsumer?: boolean;
   /** The first start is to deliver the existing rows too. */
   readonly isSnapshot?: boolean;
+  /** If the pipeline that it names has never run, that counts as `isSnapshot`. */
+  readonly startFrom?: StartFromOptions | undefined;
 }
 
 export interface SetupReader extends Omit<LogReaderRequest, 'from' | 'pipeline'> {
@@ -78,13 +81,20 @@ export interface RecordedSetup {
  * line would make the first start skip 101. The line is drawn anew if the outbox is empty, because no row can be
  * skipped then.
  *
- * @returns null if the pipeline has run
+ * @returns null if the pipeline has run, or begins in the history of another
  */
 export async function recordSetup(
   store: DeadLetterStore,
   pipeline: string,
   database: Database,
-  { wasEmpty, wasReset, isNew = false, isConsumer = false, isSnapshot = false }: SetupFindings,
+  {
+    wasEmpty,
+    wasReset,
+    isNew = false,
+    isConsumer = false,
+    isSnapshot: asksForAll = false,
+    startFrom,
+  }: SetupFindings,
   reader?: SetupReader,
 ): Promise<RecordedSetup | null> {
   const lists = store.idLists?.();
@@ -104,6 +114,10 @@ export async function recordSetup(
   const { tables } = database.settings();
   const stamps = reader === undefined ? [] : await stampsOf(pipeline, reader);
   let ledger = await read();
+  const precedesOrigin =
+    startFrom !== undefined &&
+    (await noteBeforeOrigin(ledger, store, startFrom, { wasEmpty, wasReset, isSnapshot: asksForAll }));
+  const isSnapshot = asksForAll || precedesOrigin;
   const earlier = lineIn(ledger);
   const found = foundNow(stamps, isNew || earlier?.found?.isNew === true);
   const isPlanned =
@@ -140,8 +154,9 @@ export async function recordSetup(
     await ledger.set(SET_UP, { tables, wasEmpty: false, ...ledger.get(SET_UP), wasReset });
   if (lineIn(ledger) === null && reader?.mayDraw !== undefined && (await reader.mayDraw()))
     await recordExistingRows(lists, pipeline, { tables, found }, reader);
+  if (startFrom !== undefined && !precedesOrigin) return null;
   const line = lineIn(await read());
-  if (line !== null && reader?.isBinding === true)
+  if (line !== null && reader !== undefined && (reader.isBinding || precedesOrigin))
     await awaitFirstStart(lists, { pipeline, mapping: reader.source.keyMapping?.description ?? null });
   const unseen = line === null ? [] : unseenTables(line, database);
   const existing = line && (line.existing?.rows ?? 0);

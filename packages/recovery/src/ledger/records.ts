@@ -372,6 +372,20 @@ export const AWAITED = kind('awaited:', {
 
 // A start from the history of another pipeline.
 
+const beforeOrigin = z.object({
+  /** The other pipeline, and when it was found not to have run, in Unix milliseconds. */
+  pipeline: text,
+  at: number,
+  /** As in `SET_UP`. */
+  wasEmpty: z.boolean(),
+  wasReset: z.boolean(),
+  /** An operator has asked for all rows. */
+  isSnapshot: z.boolean(),
+});
+/** The pipeline is to get every row of the outbox. The first session removes it. `setup` or the first start, 0.8.0. */
+export const BEFORE_ORIGIN = kind('before origin', { note: json(beforeOrigin) });
+export type BeforeOrigin = NoteOf<typeof BEFORE_ORIGIN>;
+
 const start = z.object({
   /** The other pipeline, and the plan that the repair positions name. */
   pipeline: text,

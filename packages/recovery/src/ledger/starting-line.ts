@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { StrandlineError, type IdListStore, type OffsetSeed, type SourceDatabase } from '@strandline/core';
 import { Ledger, PagedList } from './ledger.js';
-import { AWAITED, BASELINE, LINE, LINE_DRAFT, SET_UP, type StartingLine } from './records.js';
+import { AWAITED, BASELINE, BEFORE_ORIGIN, LINE, LINE_DRAFT, SET_UP, type StartingLine } from './records.js';
 
 /*
  * A set-up draws a starting line: the first start delivers every row of the outbox that the line does not list, and
@@ -68,6 +68,7 @@ export async function removeSetup(lists: IdListStore, ledger: Ledger, pipeline: 
   if (lineIn(ledger) !== null) await stopAwaiting(lists, pipeline);
   await removeExistingRows(ledger);
   if (ledger.has(SET_UP)) await ledger.list(SET_UP).remove();
+  if (ledger.has(BEFORE_ORIGIN)) await ledger.list(BEFORE_ORIGIN).remove();
 }
 
 export interface AwaitedPipeline {

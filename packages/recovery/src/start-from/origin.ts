@@ -1,9 +1,14 @@
 import { sentenceFrom, splitAdvice, withCommands } from '../replay/report/advice.js';
 import {
+  advise,
+  AS_ADMINISTRATOR,
   compareIdentities,
   forPipeline,
+  givingUp,
   joined,
   parseIdentity,
+  question,
+  strandline,
   type KeyMapping,
   type LogReaderRequest,
   type LogStart,
@@ -24,6 +29,7 @@ import { startSchema } from '../replay/request/options.js';
 import { RecordedLog, type OpenedRange } from '../replay/reading/recorded-log.js';
 import { noBookmark, resolveTarget, startOf, timeWarningAt } from '../replay/request/targets.js';
 import { isUnproven } from '../verify/change-of-server.js';
+import { rangeOf } from './table-start.js';
 
 type Opening = Omit<LogReaderRequest, 'from'>;
 
@@ -45,14 +51,17 @@ export class Origin {
   /** Checks everything that can be checked without a log of the new pipeline. Throws `PIPELINE_START_FROM`. */
   static async find(
     own: PipelineConfig,
-    options: StartFromConfig,
+    startFrom: StartFromConfig,
     request: Pick<Opening, 'signal' | 'log'>,
   ): Promise<Origin> {
+    const options = await rangeOf(own, startFrom);
     const { pipeline: name } = options;
     const opening = { ...request, pipeline: name };
     const recorded = await own.history?.store.state(name);
     const progress = await loadProgress({ ...own, name });
     const { saved, offset } = progress;
+    if (own.environment !== undefined && progress.owner === null && !recorded)
+      throw unknownOrigin(own.name, name);
     if (own.history === undefined || !recorded || saved === null || offset === null)
       throw refusal(
         `The ${recorded ? 'offset store has no offset' : 'SQL store has no history'} of the pipeline ${name}.`,
@@ -201,6 +210,28 @@ async function checkMapping(
       `The pipeline ${name} has other outbox options: ${differences.join('; ')}.`,
       `Copy its outbox options as they are written, and select events with filter. ${OTHERWISE}`,
     );
+}
+
+/** `table-start.ts` could not tell that the outbox has exactly the events that are wanted. */
+function unknownOrigin(own: string, name: string): Error {
+  return new PipelineError(
+    'PIPELINE_START_FROM',
+    `The SQL store has no history of the pipeline ${name}, and the outbox may lack events that ${own} needs, or have some from before startFrom.at.`,
+    question(
+      `Has ${name} run in this database?`,
+      [
+        'it has',
+        'check the name in startFrom, and give both pipelines the same offsets and deadLetters. A lost SQL store must be restored first.',
+      ],
+      [
+        'it has not',
+        givingUp(
+          advise`run ${strandline('setup', '--start', 'snapshot', '--pipeline', own)}, ${AS_ADMINISTRATOR}. The pipeline then starts with every row.`,
+          'the events whose rows were deleted',
+        ),
+      ],
+    ),
+  );
 }
 
 function refusal(problem: string, remedy: string): Error {
