@@ -27,7 +27,7 @@ export const USAGE = `npm start -- [options]
   --failover    kill the Postgres primary and promote its standby; Strandline repairs the gap by itself
   --seconds N   how long the writers run, 4 to 3600 (default 20)
   --json        print one line of JSON at the end instead of the view and the summary
-  --keep        stay up afterwards, with the console in the browser, until Ctrl-C
+  --keep        stay up afterwards, with a second consumer, the console and commands to try, until Ctrl-C
   --help        print this
 
 The first run downloads MySQL (with micromamba) or MariaDB (with apt-get) into .cache.

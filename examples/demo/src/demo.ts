@@ -1,6 +1,9 @@
 import path from 'node:path';
 import { once } from 'node:events';
 import type { DemoArguments } from './args.js';
+import { writeCommandConfig } from './command-config.js';
+import { TROUBLED } from './handler-faults.js';
+import { TRACKING_TABLE, trackingName } from './tracking.js';
 import { topologyOf } from './topology.js';
 import { KINDS } from './database/kinds.js';
 import type { ShopDatabase } from './database/shop-database.js';
@@ -12,7 +15,7 @@ import { createRunDirectory } from './run-directory.js';
 import { startShopServer } from './server.js';
 import { runScenario } from './scenario.js';
 import { WorkerGroup } from './worker-group.js';
-import { nextCommands, playground, summaryOf } from './summary.js';
+import { nextCommands, playground, returnOf, summaryOf } from './summary.js';
 import type { View } from './view.js';
 import { startWriters } from './writers.js';
 
@@ -36,7 +39,8 @@ export async function runDemo(args: DemoArguments, view: View, interrupt: AbortS
   view.say(`Starting Strandline, with offsets in ${offsets.name} …`);
   const { redisUrl, directory: offsetsDirectory } = offsets;
   const setting = { database: args.database, url, pipeline, redisUrl, offsetsDirectory };
-  await using strandline = new WorkerGroup(topologyOf(setting, topic), log);
+  const topology = topologyOf(setting, topic);
+  await using strandline = new WorkerGroup(topology, log);
   await strandline.start(interrupt);
 
   const shown = await runScenario({ open, shop, seconds: args.seconds, view, strandline }, interrupt);
@@ -44,10 +48,19 @@ export async function runDemo(args: DemoArguments, view: View, interrupt: AbortS
   view.say(summaryOf(report, view.colors));
   view.say(nextCommands(view.colors));
   if (args.json) process.stdout.write(`${toJson(report)}\n`);
-  if (args.keep) {
+  const logReader = topology.stages[0]?.[0];
+  if (args.keep && logReader !== undefined) {
+    await shop.execute(TRACKING_TABLE);
+    await writeCommandConfig(directory.path, logReader);
     await strandline.start(interrupt, true);
+    // The commands to try name these orders, so they get their trouble at once.
+    for (const order of Object.values(TROUBLED)) await shop.execute(returnOf(order));
+    const commands = { config: directory.path, tracking: trackingName(logReader.pipeline) };
     view.say(
-      playground({ kind, url, consoles: strandline.consoles, offsets: offsets.name, log }, view.colors),
+      playground(
+        { kind, url, consoles: strandline.consoles, offsets: offsets.name, log, ...commands },
+        view.colors,
+      ),
     );
     await stayUp(open, AbortSignal.any([interrupt, strandline.failed]));
   }

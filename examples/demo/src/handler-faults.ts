@@ -6,6 +6,9 @@ const REFUSED = 31;
 const UNREACHABLE = 29;
 const SLOW = 67;
 
+/** The first order that is parked, and the first that is late. */
+export const TROUBLED = { refused: String(REFUSED), late: String(UNREACHABLE) };
+
 /** The duration of a carrier outage and of a slow order, in milliseconds. */
 const OUTAGE = 120_000;
 const SLOWNESS = 40_000;

@@ -19,14 +19,28 @@ import type { ShopDatabase } from './database/shop-database.js';
 import { provenanceOf, RELAY_RUN } from './kafka/provenance.js';
 import { shopHandler, type ShopHandlerOptions } from './shop-handler.js';
 import { HANDLER_TIMEOUT, HandlerFaults } from './handler-faults.js';
+import { tracking, trackingName } from './tracking.js';
 import type { KafkaRole, WorkerSettings } from './worker-messages.js';
 
 const OUTBOX = { table: 'outbox', id: 'id', key: 'order_id', type: 'type', payload: 'payload' };
 /** A relay only waits for the brokers, and concurrent records are sent in one batch. */
 const RELAY_CONCURRENCY = 1_000;
 
-/** The pipeline as a user of Strandline would write it. */
-export function shopPipeline(settings: WorkerSettings, shop: ShopDatabase): Pipeline {
+/** The config as a user of Strandline would write it. With `--keep`, a second consumer joins the one that reads the log. */
+export function shopPipelines(settings: WorkerSettings, shop: ShopDatabase): [Pipeline, ...Pipeline[]] {
+  const first = shopPipeline(settings, shop);
+  if (!settings.stays || settings.kafka?.role === 'consumer') return [first];
+  const second = definePipeline({
+    name: trackingName(first.name),
+    source: sourceOf(settings),
+    offsets: offsetsOf(settings),
+    startFrom: { pipeline: first.name, at: 'earliest', fromTable: true },
+    ...tracking(shop),
+  });
+  return [first, second];
+}
+
+function shopPipeline(settings: WorkerSettings, shop: ShopDatabase): Pipeline {
   const { kafka: kafkaRole } = settings;
   if (settings.survivesFailover === true && shop instanceof PostgresShop) return withRepair(settings, shop);
   if (kafkaRole === null) return fromLog(settings, shop);

@@ -1,6 +1,7 @@
 import type { Ansis } from 'ansis';
 import type { Verdict } from './checker.js';
 import type { DatabaseKind } from './database/kinds.js';
+import { TROUBLED } from './handler-faults.js';
 import type { KafkaReport, Report } from './report.js';
 import { killOf, number } from './view-text.js';
 
@@ -77,7 +78,7 @@ function movesLine({ partitions, moved }: KafkaReport): string {
 
 export function nextCommands(colors: Ansis): string {
   const rows = [
-    ['npm start -- --keep', 'keep running, with the web console and some failing orders'],
+    ['npm start -- --keep', 'keep running, with a second consumer, the console and failing orders'],
     ['npm start -- --mysql, or --mariadb', 'the same demo on the binlog'],
     ['npm start -- --kafka', 'the same demo through Kafka, in four processes'],
     ['npm start -- --failover', 'kill the Postgres primary, and promote its standby'],
@@ -99,12 +100,23 @@ interface Endpoints {
   readonly consoles: readonly { readonly name: string; readonly url: string }[];
   readonly offsets: string;
   readonly log: string;
+  /** The folder of the config for commands. */
+  readonly config: string;
+  /** The name of the second consumer. */
+  readonly tracking: string;
 }
 
-export function playground({ kind, url, consoles, offsets, log }: Endpoints, colors: Ansis): string {
-  const insert =
+/** The statement that writes one more event of an order. */
+export function returnOf(order: string): string {
+  return (
     `INSERT INTO outbox (order_id, version, type, payload) ` +
-    `SELECT id, version + 1, 'order.returned', '{}' FROM orders LIMIT 1`;
+    `SELECT id, version + 1, 'order.returned', '{}' FROM orders WHERE id = ${order}`
+  );
+}
+
+export function playground(endpoints: Endpoints, colors: Ansis): string {
+  const { kind, url, consoles, offsets, log, config, tracking } = endpoints;
+  const command = (args: string): string => `  ${colors.cyan(`npx strandline ${args} --config '${config}'`)}`;
   return [
     `${colors.bold('Still running.')} The id cursor has stopped. The shop and Strandline continue at a low rate.`,
     ...consoles.map(
@@ -113,9 +125,17 @@ export function playground({ kind, url, consoles, offsets, log }: Endpoints, col
     `  ${kind.label.padEnd(11)}${url}`,
     `  offsets    ${offsets}`,
     `  log        ${log}`,
-    'Some orders now fail or run slowly, so that you can inspect them in the console: the carrier rejects them, is',
-    'unreachable for two minutes, or is slow. Insert your own event to see it handled:',
-    `  ${colors.cyan(kind.shellCommand(url, insert))}`,
+    'A second consumer has joined, and builds the table "tracking" from all events so far. In the first, some orders',
+    'now fail or run slowly: the carrier rejects them, is unreachable for two minutes, or is slow.',
+    'In another terminal, in this folder, see both consumers:',
+    command('status'),
+    `Ask what happened to an order. ${TROUBLED.refused} is parked, and ${TROUBLED.late} arrives two minutes late:`,
+    command(`history --key ${TROUBLED.refused}`),
+    command(`history --key ${TROUBLED.late}`),
+    "Rebuild an order's rows in that table from its events, or without --key the whole table:",
+    command(`rebuild --key 1 --pipeline ${tracking}`),
+    'Insert your own event to see it handled:',
+    `  ${colors.cyan(kind.shellCommand(url, returnOf('1')))}`,
     'Press Ctrl-C to stop everything and delete the data.',
   ].join('\n');
 }

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { StrandlineError, type Pipeline, type PipelineStatus } from 'strandline';
 import type { Admin } from 'strandline/admin';
 import { KINDS } from './database/kinds.js';
-import { shopPipeline } from './shop-pipeline.js';
+import { shopPipelines } from './shop-pipeline.js';
 import {
   SETTINGS_VARIABLE,
   STOP,
@@ -11,7 +11,7 @@ import {
   type WorkerStatus,
 } from './worker-messages.js';
 
-/** The entry point of a worker process: one pipeline, and the messages to and from the parent. */
+/** The entry point of a worker process: its pipelines, and the messages to and from the parent. */
 const HANDLER_CONNECTIONS = 16;
 const STATUS_EVERY_MS = 100;
 /** The console's link includes it, so that one click opens the console. */
@@ -19,28 +19,29 @@ const TOKEN = randomUUID();
 
 async function work(settings: WorkerSettings): Promise<void> {
   await using shop = KINDS[settings.database].open(settings.url, 'shop handler', HANDLER_CONNECTIONS);
-  const pipeline = shopPipeline(settings, shop);
+  const pipelines = shopPipelines(settings, shop);
+  const [pipeline] = pipelines;
   process.on('message', (message) => {
-    if (message === STOP) void pipeline.stop();
+    if (message === STOP) for (const one of pipelines) void one.stop();
   });
 
-  await using admin = settings.stays ? await openConsole(pipeline) : null;
-  await pipeline.start();
+  await using admin = settings.stays ? await openConsole(pipelines) : null;
+  await Promise.all(pipelines.map((one) => one.start()));
   const reporting = setInterval(() => {
     report(pipeline, admin === null ? null : `${admin.url}/#/?token=${TOKEN}`);
   }, STATUS_EVERY_MS);
   try {
-    await pipeline.finished;
+    await Promise.all(pipelines.map((one) => one.finished));
   } finally {
     clearInterval(reporting);
+    await Promise.all(pipelines.map((one) => one.stop()));
   }
 }
 
 /** Prefers port 9464, which the docs and Prometheus use, and falls back to any free port. */
-async function openConsole(pipeline: Pipeline): Promise<Admin> {
+async function openConsole(pipelines: readonly Pipeline[]): Promise<Admin> {
   // Loaded here, so that a restart after a kill does not wait for it.
   const { startAdmin } = await import('strandline/admin');
-  const pipelines = [pipeline];
   try {
     return await startAdmin({ pipelines, address: '9464', token: TOKEN });
   } catch {

@@ -57,6 +57,10 @@ export class MysqlShop implements ShopDatabase {
     for (const table of MYSQL_TABLES) await this.#pool.query(table);
   }
 
+  async execute(sql: string, ...values: string[]): Promise<void> {
+    await this.#pool.query(sql, values);
+  }
+
   async openWriter(): Promise<ShopWriter> {
     return new MysqlWriter(await this.#pool.getConnection());
   }

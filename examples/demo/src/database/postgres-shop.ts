@@ -52,6 +52,14 @@ export class PostgresShop implements ShopDatabase {
     await this.pool.query(POSTGRES_TABLES);
   }
 
+  async execute(sql: string, ...values: string[]): Promise<void> {
+    let count = 0;
+    await this.pool.query(
+      sql.replaceAll('?', () => `$${String((count += 1))}`),
+      values,
+    );
+  }
+
   async openWriter(): Promise<ShopWriter> {
     return new PostgresWriter(await this.pool.connect());
   }

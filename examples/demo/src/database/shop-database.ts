@@ -4,6 +4,8 @@ import type { Move, Order, OrderState } from '../shop.js';
 /** The shop's tables, whichever database they are in. Ids are text: no driver reads a bigint as a number safely. */
 export interface ShopDatabase extends AsyncDisposable {
   createTables(): Promise<void>;
+  /** Runs a statement that every database understands, with `?` for each value. */
+  execute(sql: string, ...values: string[]): Promise<void>;
   /** Takes a dedicated connection, which is released on disposal. */
   openWriter(): Promise<ShopWriter>;
 
