@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { changedConfig, changesOf } from './init-config.js';
+import { changedConfig, changesOf, withEarlier } from './init-config.js';
 import { allPages, parsePage, root, type Page } from './pages.js';
 
 const USER_PAGE = /^(README\.md|docs\/.*|(packages|examples)\/[^/]+\/README\.md)$/;
@@ -56,6 +56,13 @@ function writeChangedConfig(folder: string, page: Page): void {
   if (NEEDS_ORM.test(config)) return;
   mkdirSync(path.join(folder, page.file), { recursive: true });
   writeFileSync(path.join(folder, page.file, CONFIG), config);
+  // The config may import a file of the project that the page continues.
+  for (const earlier of withEarlier(page).reverse())
+    for (const { text } of earlier.blocks) {
+      const name = /^\/\/ ([\w-]+\.ts)\n/.exec(text)?.[1];
+      const file = name !== undefined && config.includes(`'./${name}'`) && path.join(folder, page.file, name);
+      if (file && !existsSync(file)) writeFileSync(file, text);
+    }
 }
 
 test('every TypeScript example compiles against the package', { timeout: 300_000 }, () => {

@@ -29,13 +29,16 @@ export function changesOf(page: Page, file: ConfigFile): string[] {
     .map(({ text }) => text);
 }
 
-/** The config that `init` writes, with the changes of the page, and before them those of Handlers if the page continues its project. */
+/** The page, after those whose project it continues. First steps changes no config. */
+export function withEarlier(page: Page): Page[] {
+  const earlier = /In the project of \[[^\]]+\]\((\w[\w-]*\.md)\)/.exec(page.text)?.[1];
+  return earlier === undefined ? [page] : [...withEarlier(readPage(`docs/guides/${earlier}`)), page];
+}
+
+/** The config that `init` writes, with the changes of the page and of those that it continues. */
 export function changedConfig(page: Page, file: ConfigFile): string {
   const isYaml = file === 'strandline.yaml';
-  const earlier = page.text.includes('In the project of [Handlers]')
-    ? [readPage('docs/guides/handlers.md')]
-    : [];
-  return [...earlier, page]
+  return withEarlier(page)
     .flatMap((each) => changesOf(each, file))
     .reduce(
       (text, shown) => applyChanges(shown, text),

@@ -12,6 +12,8 @@ test("the README's program runs as pasted", { timeout }, async () => {
 });
 
 test('the guides of the short path run one after the other in one project', { timeout }, async () => {
-  const after = ['handlers', 'failures', 'effects-once', 'operating'].map((name) => `docs/guides/${name}.md`);
-  expect(await followExample('docs/guides/projections.md', { after })).toBeGreaterThan(after.length);
+  const after = ['handlers', 'failures', 'effects-once', 'operating', 'projections'].map(
+    (name) => `docs/guides/${name}.md`,
+  );
+  expect(await followExample('docs/guides/consumers.md', { after })).toBeGreaterThan(after.length);
 });

@@ -18,7 +18,7 @@ dead-letter, history and inbox tables. Undelivered events and dead letters canno
 tables themselves and anything that another pipeline uses are kept. It is safe to run again.
 
 It also keeps the database user, an offset that another server has saved, and the inbox's records if the pipeline has never run in
-this database. It does not find an inbox that has its own name, or is inside a wrapper function.
+this database. It does not find an inbox that has its own name, or that a wrapper hides.
 
 Exit codes:
   0    success, or nothing to remove
