@@ -27,7 +27,6 @@ export type {
   DeadLetterFence,
   DeadLetterFilter,
   DeadLetterLimits,
-  DeadLetterReason,
   DeadLetterResult,
   DeadLetterState,
   MigrationReport,
@@ -130,6 +129,19 @@ export type {
 } from './handler/handler-context.js';
 export type { HandlerEnvironment, RemovalScope } from './handler/handler-environment.js';
 export type { HandlerDiagnosisRequest, HandlerParts } from './handler/handler-parts.js';
+export { letterInStory } from './ports/sql-store/letter-in-story.js';
+export type { DeadLetterReason } from './ports/sql-store/letter-reason.js';
+export {
+  continued,
+  isSameCommitTime,
+  storyAt,
+  withNote,
+  type EventStory,
+  type RecordedOutcomes,
+  type StoryAction,
+  type StoryFailure,
+  type StoryOutcome,
+} from './ports/sql-store/stories.js';
 export type {
   DiscardedEvent,
   EntryPlace,
@@ -319,7 +331,14 @@ export {
   type SourceDemands,
   type SourceSettings,
 } from './ports/sql-store/source-database.js';
-export { isRouteRefusal, routeCheckOf, setRouteCheck, type RouteCheck } from './handler/route-check.js';
+export {
+  ignoreCheckOf,
+  isRouteRefusal,
+  routeCheckOf,
+  setIgnoreCheck,
+  setRouteCheck,
+  type RouteCheck,
+} from './handler/route-check.js';
 export { markAsSharing, MAX_SHARED, sharingOf, type SharedCall, type Sharing } from './handler/sharing.js';
 export {
   addTallies,

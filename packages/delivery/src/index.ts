@@ -204,6 +204,7 @@ export { parkable, parkedError, UNKNOWN_KEY, withError, withFields } from './sup
 export { CHANNELS, listen, type StrandlineEventName, type StrandlineEvents } from './telemetry/channels.js';
 export type { Totals } from './telemetry/counters.js';
 export { HandlerCall, type CallWrapper, type Timing } from './telemetry/handler-call.js';
+export type { Storyteller } from './engine/storyteller.js';
 export { Happenings } from './telemetry/happenings.js';
 export type { HungCall } from './telemetry/hung-calls.js';
 export { hashedKey, SILENT_LOG } from './telemetry/logger.js';

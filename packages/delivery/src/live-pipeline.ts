@@ -92,7 +92,7 @@ export class LivePipeline {
     const runner = partitioned ? new PartitionedRunner(options, partitioned) : new LogRunner(options);
     const { offsets } = runner;
     const parts = { name, source, offsets, log, happenings, runner, lifecycle, signal: lifecycle.signal };
-    const context = { ...parts, identity: new CommandGuard(config, parts) };
+    const context = { ...parts, history: config.history?.store, identity: new CommandGuard(config, parts) };
     this.#definition = { name };
     definedPipelines().add(this.#definition);
     this.#offsetsWatch = new OffsetsWatch(config, log);

@@ -79,3 +79,5 @@ export {
 } from './first-start/lost-store.js';
 export { confirmSetup, recordSetup, type RecordedSetup } from './first-start/setup-record.js';
 export { stopAwaiting } from './ledger/starting-line.js';
+export { entryOfStored } from './history/entries.js';
+export { TABLE_PREFIX } from './history/erasures.js';

@@ -197,13 +197,15 @@ export class OwnerRecovery implements RunnerRecovery {
     this.#history = history;
     if (history === null) return null;
     const parts = partsOf(history.owned, history.notes);
+    const rebuilt =
+      this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b));
     return {
       historyMark: history.historyMark,
-      rebuilt: this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b)),
+      rebuilt,
       erased: await new Erasures(config, stream.identity).forOwner(),
       noteLate: history.owned.late?.addKeysOf,
       ids: parts && new ReuseCheck(parts),
-      recorderFor: (context) => (recorder = new HistoryRecorder(context, history)),
+      recorderFor: (context) => (recorder = new HistoryRecorder(context, history, rebuilt)),
     };
   }
 

@@ -19,6 +19,19 @@ export function routeCheckOf(handler: object | undefined): RouteCheck | null {
   return (getOwnMark(handler, ROUTE_CHECK) ?? null) as RouteCheck | null;
 }
 
+type IgnoreCheck = (event: OutboxEvent) => boolean;
+
+const IGNORE_CHECK = Symbol.for('strandline.ignoreCheck');
+
+export function setIgnoreCheck(handler: object, check: IgnoreCheck | null): void {
+  setOwnMark(handler, IGNORE_CHECK, check);
+}
+
+/** Says whether a route would ignore an event, and calls no code of the user's. Null as for `routeCheckOf`. */
+export function ignoreCheckOf(handler: object | undefined): IgnoreCheck | null {
+  return (getOwnMark(handler, IGNORE_CHECK) ?? null) as IgnoreCheck | null;
+}
+
 /** Whether a stored error is that of a route which did not accept its event's type or payload. */
 export function isRouteRefusal({ code }: { readonly code: string | null }): boolean {
   return code === 'EVENT_TYPE' || code === 'EVENT_TYPE_UNMATCHED' || code === 'EVENT_PAYLOAD';

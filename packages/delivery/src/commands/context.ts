@@ -1,4 +1,4 @@
-import type { Logger, PipelineOffsets } from '@strandline/core';
+import type { HistoryStore, Logger, PipelineOffsets } from '@strandline/core';
 import type { Lifecycle } from '../runners/lifecycle.js';
 import type { Runner } from '../runners/runner.js';
 import type { Session } from '../session/session.js';
@@ -16,6 +16,7 @@ export interface OperationsContext {
   /** Throws `PIPELINE_IDENTITY` if the offset belongs to another source. Every command that changes something calls it. */
   readonly identity: IdentityCheck;
   readonly happenings: Happenings;
+  readonly history?: Pick<HistoryStore, 'addStories'> | undefined;
   readonly lifecycle: Pick<Lifecycle, 'state'>;
   readonly runner: Pick<Runner, 'storedNames'> & { sessions(): readonly OperatedSession[] };
 }

@@ -23,6 +23,7 @@ import { PipelineError } from '../support/errors.js';
 import type { EventName } from '../support/handled-events.js';
 import { sum, sumFields } from '../support/sums.js';
 import { pages } from '../support/pages.js';
+import { NOTED_EVENTS, noteAction } from './action-notes.js';
 import type { OperationsContext } from './context.js';
 import { checkGroupName, GroupLetters } from './group-letters.js';
 import { listedKeys, listedOutcomes, overviewOf } from './listed-overview.js';
@@ -206,7 +207,9 @@ export class DeadLetterOperations implements DeadLetterClient {
       return (await this.carryOut({ ...filter, action: 'retry' })).released;
     // This gives nothing up and keeps the order, so the dead letters need not be read for a plan.
     const waiting = { ...filterOf(filter), state };
-    return (await this.#change(() => this.#each((client, name) => client.retry(name, waiting)))).flat();
+    return (
+      await this.#change(() => this.#each((client, name) => this.#release(client, name, waiting)))
+    ).flat();
   }
 
   async skip(key: string, letter?: string): Promise<DeadLetter | null> {
@@ -239,6 +242,22 @@ export class DeadLetterOperations implements DeadLetterClient {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#client?.close();
+  }
+
+  async #release(
+    client: DeadLetterStoreClient,
+    name: string,
+    filter: DeadLetterFilter,
+  ): Promise<readonly string[]> {
+    // Read first, because the owner delivers a key as soon as it is released.
+    const keys = filter.key === undefined ? null : [filter.key];
+    const heads = this.#context.history && (await client.overview?.waitingKeys?.(name, keys, NOTED_EVENTS));
+    const at = Date.now();
+    const released = await client.retry(name, filter);
+    const isReleased = new Set(released);
+    const ids = (heads ?? []).flatMap(({ key, first }) => (first && isReleased.has(key) ? first.id : []));
+    await noteAction(this.#context, name, ids, { at, action: 'retry' });
+    return released;
   }
 
   async #discardGroup(group: string, key?: string): Promise<number> {

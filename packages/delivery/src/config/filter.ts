@@ -72,6 +72,10 @@ export class PipelineFilter {
     }
   }
 
+  hasAccepted(event: OutboxEvent): boolean {
+    return this.#accepted.has(event);
+  }
+
   /** Wraps a handler of single events or of batches, so that it sees only accepted events. */
   guard<Handler>(handler: Handler): Handler {
     const handle = handler as Handle;

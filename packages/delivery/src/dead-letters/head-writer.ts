@@ -248,6 +248,7 @@ export class HeadWriter {
     const text = OUTCOMES[outcome];
     this.#parts.table.reportStored(key, outcome === 'skipped' ? outcome : reason, [event]);
     if (reason === 'overflow') return;
+    if (reason === 'operator') this.#context.stories?.acted(event, outcome === 'parked' ? 'park' : 'skip');
     if (reason === 'operator') log.warn(fields, `operator command: ${text}`);
     else if (reason !== 'undeliverable')
       log.error(

@@ -57,6 +57,7 @@ export class StoredHeads {
     stored.attempts = null;
     const what = how === 'park' ? 'parked' : 'skipped';
     happenings.add(key, { what, position });
+    this.#context.stories?.acted(letter.event, how);
     log.warn({ key, position, id }, `operator command: the first event of an overflowing key is ${what}`);
     return true;
   }

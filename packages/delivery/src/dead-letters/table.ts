@@ -177,6 +177,7 @@ export class DeadLetterTable {
   }
 
   handled(letters: readonly DeadLetter[]): Promise<DeadLetterResult | null> {
+    this.#context.stories?.delivered(letters);
     const removes = letters.length >= BULK && letters.every(({ event }) => this.#isSettled(event.position));
     return this.write(async (store, fence) => {
       // A handled letter never comes again, so the witness of its effect is saved first.

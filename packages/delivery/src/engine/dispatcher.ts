@@ -242,13 +242,19 @@ export class Dispatcher {
   }
 
   #countTypes(strand: Strand, ctx: CallContext): void {
-    const { types } = this.#context.counters;
+    const { counters, stories } = this.#context;
+    const { types } = counters;
     if (ctx instanceof BatchCallContext) {
       const events = ctx.succeededEvents();
       const ignored = ctx.ignoredCount === 0 ? null : new Set(ctx.ignoredIn(events));
       events.forEach(({ type }, index) => (types.of(type)[ignored?.has(index) ? 'ignored' : 'handled'] += 1));
+      if (ignored !== null)
+        for (const [index, event] of events.entries()) if (ignored.has(index)) stories?.ignored(event);
     } else if (ctx.didWork) types.of(strand.head.event.type).handled += 1;
-    else types.of(strand.head.event.type).ignored += 1;
+    else {
+      types.of(strand.head.event.type).ignored += 1;
+      stories?.ignored(strand.head.event);
+    }
   }
 
   /** Without slices, handlers that never wait would work through the whole window without yielding. */

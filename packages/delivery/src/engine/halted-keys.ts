@@ -42,6 +42,7 @@ export class HaltedKeys {
     // The retry is deferred, because the breaker closes while another call's outcome is being applied.
     gate.refundAfterOutage(strand.group, error, () => setImmediate(retry));
     const retryIn = this.#schedule(strand, error, retry);
+    if (retryIn === null) this.#context.stories?.halted(head.event, error);
     log.error(
       { ...failureFields(strand, error), ...problemWarning('KEYS_HALTED'), retryIn },
       `${problem}: the key is halted and holds back the offset; other keys continue${retryIn === null ? '' : '. It will be retried'}`,

@@ -72,6 +72,7 @@ export class Outcomes {
     const error = withoutEventText(thrown, strand.inFlightEvents());
     const fields = failureFields(strand, error);
     happenings.addHead(strand, 'failed', error);
+    this.#context.stories?.failed(strand.inFlightEvents(), strand.head.recordedAs, error);
     const charge = this.#charge(strand, ctx, error);
     const decision = executor.fail(strand, error, performance.now(), ctx.notBefore, charge);
     const outcome: HandlerCallOutcome | 'held' = executor.failures.narrow(strand)

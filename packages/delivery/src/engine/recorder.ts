@@ -2,6 +2,7 @@ import type { OutboxEvent, Position, Witness } from '@strandline/core';
 import type { CommitPrerequisite } from './committer.js';
 import type { AnyHandler } from './handlers.js';
 import type { Erased, IdCheck, SessionContext } from './session-context.js';
+import type { Storyteller } from './storyteller.js';
 
 /** The claimed event history, as a session sees it. `recovery` implements these interfaces. */
 export interface Recording {
@@ -21,6 +22,7 @@ export interface Recording {
 export interface Recorder extends CommitPrerequisite {
   /** Reading must wait for a commit. */
   readonly isFull: boolean;
+  readonly stories?: Storyteller | undefined;
   /** Grows with each write. */
   readonly revision: number;
   /** @param isErased its content must not be stored */
@@ -35,6 +37,7 @@ export interface Rebuilt {
   readonly witnesses: readonly Witness[];
   /** To be called after a replay has held or released keys. */
   load(): Promise<void>;
+  has(event: OutboxEvent): boolean;
   /** Wraps the live handler, so that those events settle without a call. */
   guard(handle: AnyHandler): AnyHandler;
   /** Forgets the events that neither a restart at `confirmed` nor a dead letter can bring again. */

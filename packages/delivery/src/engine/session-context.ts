@@ -27,6 +27,7 @@ import { KeyTypeWatch } from './key-types.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { SessionWitnesses } from './witnesses.js';
 import { SharedWindow } from './shared-window.js';
+import type { Storyteller } from './storyteller.js';
 
 /** The only way for a component to call up into its session. */
 interface SessionSignals {
@@ -125,6 +126,7 @@ export class SessionContext {
   readonly erased: Erased | undefined;
   /** Set before the session reads. */
   ids: IdCheck | undefined;
+  stories: Storyteller | undefined;
   readonly noteLate: ContextOptions['noteLate'];
   /** Set if the handler is an inbox whose events share transactions. */
   readonly sharing: Sharing | null;

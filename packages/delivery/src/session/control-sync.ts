@@ -168,7 +168,7 @@ export class ControlSync {
   }
 
   async #update(controls: Controls): Promise<void> {
-    const { happenings, log } = this.#context;
+    const { executor, happenings, log, stories } = this.#context;
     const wasPaused = this.current.paused !== null;
     const held = without(controls.held, this.current.held);
     const released = without(this.current.held, controls.held);
@@ -198,7 +198,11 @@ export class ControlSync {
         'an operator is holding this key; its events wait, and other keys continue',
       );
     }
-    for (const { key } of released.filter(isOperatorsHold)) {
+    for (const { key, at } of released.filter(isOperatorsHold)) {
+      // Only now is it known whether the hold has kept an event waiting.
+      const waited = executor.strands.get(key)?.head.event;
+      if (waited !== undefined) stories?.acted(waited, 'hold', Date.parse(at));
+      if (waited !== undefined) stories?.acted(waited, 'release');
       happenings.add(key, { what: 'released' });
       log.info({ key }, 'an operator released this key');
     }

@@ -94,6 +94,7 @@ export class Interventions {
     if (executor.holds.has(key)) throw notRetried(key, 'held');
     const awaitsProbe = state === 'ready' && (gate.openFor > 0 || (strand.group?.probe ?? null) !== null);
     if (state !== 'halted' && state !== 'backoff' && !awaitsProbe) throw notRetried(key, state);
+    this.#context.stories?.acted(strand.head.event, 'retry');
     gate.probeWith(strand);
     if (state === 'halted') {
       this.#restore(strand);

@@ -103,6 +103,7 @@ export class Session implements SessionView {
     this.witnesses.adopt(rebuilt?.witnesses);
     const recorder = recording?.recorderFor(context) ?? null;
     this.recorder = recorder;
+    context.stories = recorder?.stories;
     // The controls are connected last, and are first read at a commit.
     const obeyed = (): Controls => this.controls?.current ?? NO_CONTROLS;
     this.#checkpointer = checkpoint

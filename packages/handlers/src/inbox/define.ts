@@ -3,7 +3,9 @@ import {
   INBOX_NEEDS,
   keepingOrder,
   markAsSharing,
+  ignoreCheckOf,
   routeCheckOf,
+  setIgnoreCheck,
   routerKindOf,
   setInboxAccess,
   setRouteCheck,
@@ -99,6 +101,7 @@ export function inbox<Tx>(
   const handler = Object.assign(ownHandler(keepingOrder(handle)), parts);
   if (sharing !== null) markAsSharing(handler, sharing.pace);
   setRouteCheck(handler, routeCheckOf(given));
+  setIgnoreCheck(handler, ignoreCheckOf(given));
   setInboxAccess(handler, opened.lasting);
   return handler;
 }
@@ -145,6 +148,7 @@ export function batchInbox<Tx>(
   };
   const handler = Object.assign(ownHandler(keepingOrder(handle)), parts);
   setRouteCheck(handler, routeCheckOf(given));
+  setIgnoreCheck(handler, ignoreCheckOf(given));
   setInboxAccess(handler, opened.lasting);
   return handler;
 }

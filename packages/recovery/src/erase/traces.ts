@@ -8,6 +8,7 @@ import {
   type HistoryEntry,
   type RecordedEntry,
   type RecordedId,
+  type RecordedOutcomes,
 } from '@strandline/core';
 import { discardedAmong, fingerprintOf, isErasedKey, UNKNOWN_KEY } from '@strandline/delivery';
 import {
@@ -78,6 +79,10 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
   const all = found.flatMap(({ chosen }) => chosen);
   const [entries, letters] = [all.filter(isEntry), all.filter(isLetter)];
   const discarded = new Set((await discardedOf(context, reader, found)).map(({ id }) => id));
+  const handled = await context.store.outcomes?.(
+    pipeline,
+    found.map(({ id }) => id),
+  );
   const traces = {
     marks: [] as ErasureMark[],
     keysById: new Map<string, string[]>(),
@@ -87,7 +92,7 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
   };
   for (const one of found) {
     const { id, ownId, row, chosen, earlier } = one;
-    const wasDelivered = discarded.has(id) ? false : deliveryOf(one);
+    const wasDelivered = discarded.has(id) ? false : deliveryOf(one, handled?.get(id));
     if (wasDelivered !== false) traces[wasDelivered ? 'delivered' : 'mayHaveDelivered'].push(ownId);
     const marks = erasureMarksOf(id, chosen, row, reader, listing);
     traces.marks.push(...marks.map((mark) => (wasDelivered === true ? { ...mark, wasDelivered } : mark)));
@@ -150,13 +155,21 @@ async function chooseRecords(context: EraseContext, reader: Reader, listing: Lis
  * Whether the pipeline has delivered the event, unless it was discarded. Null if that is unknown. An earlier erasure has
  * deleted any dead letter, so an entry without one then proves nothing.
  */
-function deliveryOf({ chosen, earlier }: OfId): boolean | null {
+function deliveryOf({ chosen, earlier }: OfId, outcomes: RecordedOutcomes | undefined): boolean | null {
   const marks = earlier.filter(
     (mark) => chosen.length === 0 || chosen.some((record) => fitsRecord(mark, record)),
   );
   const [letters, entries] = [chosen.filter(isLetter), chosen.filter(isEntry)];
-  if (marks.some(({ wasDelivered }) => wasDelivered) || letters.some(({ state }) => state === 'handled'))
-    return true;
+  if (marks.some(({ wasDelivered }) => wasDelivered)) return true;
+  const how = outcomes?.stories.at(-1)?.outcome?.how;
+  // No function has seen it in live delivery, but a replay may have had a route for it.
+  if (
+    how === undefined
+      ? outcomes?.entries.at(-1)?.ignored === true && letters.length === 0
+      : how !== 'delivered'
+  )
+    return null;
+  if (letters.some(({ state }) => state === 'handled')) return true;
   if (letters.length > 0 || (entries.length > 0 && entries.every(({ filtered }) => filtered))) return false;
   return chosen.length === 0 || marks.length > 0 ? null : true;
 }

@@ -26,8 +26,10 @@ const FIELD = {
   isWide: 9,
   from: 10,
   to: 11,
+  handledAt: 12,
+  ignored: 13,
 } as const;
-const FIELDS = 12;
+const FIELDS = 14;
 
 const WIDE = /[\u0100-\uffff]/;
 
@@ -70,11 +72,23 @@ export class EntryQueue {
     numbers[at + FIELD.ordinal] = transaction.ordinal;
     numbers[at + FIELD.checksum] = checksum;
     numbers[at + FIELD.filtered] = Number(filtered === true);
+    numbers[at + FIELD.handledAt] = numbers[at + FIELD.ignored] = 0;
     numbers[at + FIELD.isWide] = Number(isWide);
     numbers[at + FIELD.from] = this.#endByte;
     numbers[at + FIELD.to] = this.#endByte += bytes;
     if (content !== null) this.#contents.set(this.end, content);
     this.end += 1;
+  }
+
+  /** @param at Unix milliseconds, or 0 if the time is unknown */
+  setOutcome(entry: number, at: number, ignored: boolean): void {
+    this.setHandledAt(entry, at);
+    this.#numbers[(entry - this.#baseEntry) * FIELDS + FIELD.ignored] = Number(ignored);
+  }
+
+  /** Rounded up, so that no event seems to be handled before its commit. */
+  setHandledAt(entry: number, at: number): void {
+    this.#numbers[(entry - this.#baseEntry) * FIELDS + FIELD.handledAt] = Math.ceil(at / 1_000);
   }
 
   /** A new object at each call. */
@@ -108,6 +122,8 @@ export class EntryQueue {
           : { id, ordinal, commitTime, statementTime: text.slice(timeEnd) },
       checksum: this.#field(entry, FIELD.checksum),
       content: this.#contents.size === 0 ? null : (this.#contents.get(entry) ?? null),
+      handledAt: Math.trunc(this.#field(entry, FIELD.handledAt)),
+      ignored: this.#field(entry, FIELD.ignored) === 1,
     };
     return this.#field(entry, FIELD.filtered) === 1 ? { ...found, filtered: true } : found;
   }

@@ -1,5 +1,6 @@
 import {
   OwnershipLostError,
+  type EventStory,
   type HistoryFence,
   type HistorySpan,
   type HistoryState,
@@ -33,6 +34,8 @@ export class OwnedHistory {
   readThrough: Position | null = null;
   /** The integer ids that were read. The highest are saved with each span that is written. */
   readonly ids: SeenIds;
+  /** The notes for stories that the next write takes with it. */
+  stories: EventStory[] = [];
   readonly #stream: Pick<SourceStream, 'identity'>;
   #revision: number;
   /** The ids that earlier sessions have marked as pending, and that this session has not read again. */
@@ -91,6 +94,22 @@ export class OwnedHistory {
     for (const id of this.unsettled.update(changes)) if (this.#pending.has(id)) this.#ended.add(id);
   }
 
+  /** The ids whose marks the next write clears. */
+  get settled(): string[] {
+    for (const id of this.#ended) if (this.unsettled.has(id)) this.#ended.delete(id);
+    return [...this.#ended];
+  }
+
+  /** Whether an earlier session has marked the id as pending, and no write of this one has met it yet. */
+  isInherited(id: string): boolean {
+    return this.#inherited.size > 0 && this.#inherited.has(id);
+  }
+
+  /** When the id was marked as pending: 0 if an earlier session did that, and undefined if it has no mark. */
+  markedAt(id: string): number | undefined {
+    return this.isInherited(id) ? 0 : this.#pending.get(id);
+  }
+
   /** An event that is read again keeps its entry, and gets no mark. Only the offset then shows that it is unsettled. */
   lacksMark(id: string): boolean {
     return this.unsettled.has(id) && !this.#pending.has(id);
@@ -118,9 +137,9 @@ export class OwnedHistory {
     return this.#write(spans, null, []);
   }
 
-  /** Clears the marks of events that have settled. Every other write does that too. */
+  /** Clears the marks of events that have settled, and stores the notes. Every other write does that too. */
   async saveSettled(): Promise<void> {
-    if (this.#settled().length > 0) await this.save([]);
+    if (this.settled.length + this.stories.length > 0) await this.save([]);
   }
 
   /** Needed after a failed write, which may have been committed. */
@@ -135,17 +154,13 @@ export class OwnedHistory {
     this.#revision = state.revision;
   }
 
-  #settled(): string[] {
-    for (const id of this.#ended) if (this.unsettled.has(id)) this.#ended.delete(id);
-    return [...this.#ended];
-  }
-
   async #write(
     spans: readonly HistorySpan[],
     append: HistoryWrite['append'],
     pending: readonly string[],
   ): Promise<void> {
-    const settled = this.#settled();
+    const { settled } = this;
+    const stories = [...this.stories];
     const now = Date.now();
     const late = settled.filter((id) => now - (this.#pending.get(id) ?? 0) > LATE_AFTER);
     if (late.length > 0) await this.late?.add(late);
@@ -157,6 +172,7 @@ export class OwnedHistory {
       append,
       pending,
       settled,
+      ...(stories.length > 0 && { stories }),
     });
     if (result === 'fenced')
       throw new OwnershipLostError('The history has a newer owner, or its database has failed over.');
@@ -166,6 +182,7 @@ export class OwnedHistory {
       throw new PipelineError('HISTORY_CHANGED', problem, 'The write is retried.', { transient: true });
     }
     this.#revision += 1;
+    this.stories = this.stories.slice(stories.length);
     for (const id of settled) {
       this.#pending.delete(id);
       this.#ended.delete(id);

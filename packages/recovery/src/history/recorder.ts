@@ -2,6 +2,7 @@ import { invariant, type HistoryEntry, type OutboxEvent, type Position } from '@
 import {
   errorFields,
   isLogPosition,
+  type Rebuilt,
   type Recorder,
   type Records,
   type SessionContext,
@@ -12,6 +13,7 @@ import { EntryQueue } from './entry-queue.js';
 import { LogWriter } from './log-writer.js';
 import type { OpenedHistory } from './open-history.js';
 import type { OwnedHistory } from './owned-history.js';
+import { StoryNotes } from './story-notes.js';
 import { TableWriter } from './table-writer.js';
 
 /** The queue may hold this many windows: one of unsettled events, and two of settled events that wait for a commit. */
@@ -32,8 +34,12 @@ export type RecentEvent = Pick<HistoryEntry, 'id' | 'key' | 'position'>;
  * An entry is written once its event or a later one has settled. If events 1 to 5 were read and only 3 has settled, a
  * commit writes 1, 2 and 3, and marks 1 and 2 as pending. Entries 4 and 5 wait for a later commit, unless the queue is
  * full. Most events have settled by then, so few need a pending mark.
+ *
+ * An event that has failed is written too, so that `history` can show it. If nothing else moves, so are all events behind it.
  */
 export class HistoryRecorder implements Recorder {
+  /** Undefined if the store keeps none. */
+  readonly stories: StoryNotes | undefined;
   readonly #context: SessionContext;
   readonly #notes: OpenedHistory['notes'];
   readonly #owned: OwnedHistory;
@@ -50,6 +56,8 @@ export class HistoryRecorder implements Recorder {
    */
   #untrackedEnd = 0;
   #tracked = 0;
+  /** The executor's count of settled events at the last write. */
+  #settled = 0;
   /** The queue has every event that was read after this position. */
   #recentAfter: Position;
   /** The size of the content in the queue. */
@@ -59,13 +67,14 @@ export class HistoryRecorder implements Recorder {
   #writing: Promise<unknown> = Promise.resolve();
   #hasFailed = false;
 
-  constructor(context: SessionContext, { owned, writer, notes }: OpenedHistory) {
+  constructor(context: SessionContext, { owned, writer, notes }: OpenedHistory, rebuilt?: Rebuilt) {
     this.#notes = notes;
     this.#context = context;
     this.#owned = owned;
     this.#writer = writer;
     this.#recentAfter = context.stream.offset.watermark;
     this.#payloads = context.config.history?.payloads ?? false;
+    this.stories = owned.store.addStories && new StoryNotes(context, this.#queue, owned, rebuilt);
   }
 
   add(event: OutboxEvent, filtered: boolean, isErased = false): void {
@@ -73,8 +82,12 @@ export class HistoryRecorder implements Recorder {
     const isOfLog = isLogPosition(event.position);
     const entry = isErased ? erasedEntryOf(event, filtered) : entryOf(event, this.#payloads, filtered);
     this.#queue.push(entry);
-    const { tracked } = this.#context.executor.progress;
+    const { progress } = this.#context.executor;
+    const { tracked } = progress;
     if (tracked === this.#tracked) this.#untrackedEnd = this.#queue.end;
+    else progress.recordNewestAs(this.#queue.end - 1);
+    if (!filtered && this.stories?.wouldIgnore(event) === true)
+      this.#queue.setOutcome(this.#queue.end - 1, 0, true);
     this.#tracked = tracked;
     if (!isOfLog) {
       this.#tableEnd = this.#queue.end;
@@ -93,7 +106,7 @@ export class HistoryRecorder implements Recorder {
   }
 
   get needsCommit(): boolean {
-    return this.isFull;
+    return this.isFull || this.stories?.isDue === true;
   }
 
   /** The latest events that were read and not filtered, whether or not they are written yet. None is missing after `after`. */
@@ -132,6 +145,7 @@ export class HistoryRecorder implements Recorder {
   /** Never rejects. */
   async close(): Promise<void> {
     if (this.#hasFailed) return;
+    this.stories?.flush();
     await this.#saveEnd().catch((error: unknown) => {
       this.#context.log.debug({ err: errorFields(error) }, 'cannot store the end of the history');
     });
@@ -140,6 +154,7 @@ export class HistoryRecorder implements Recorder {
   #saveEnd(): Promise<void> {
     return this.#exclusively(async () => {
       if (this.#writer instanceof LogWriter) await this.#writer.saveEnd();
+      if (this.#owned.stories.length > 0) await this.#owned.saveSettled();
     });
   }
 
@@ -159,9 +174,14 @@ export class HistoryRecorder implements Recorder {
     const { progress } = this.#context.executor;
     const { watermark } = progress;
     const queue = this.#queue;
-    const keptBack = this.isFull ? 0 : progress.unsettledTail;
-    const end = Math.max(queue.end - keptBack, this.#untrackedEnd, this.#written);
+    const { stories } = this;
+    const isStalled = progress.settled === this.#settled && stories?.hasFailures === true;
+    const keptBack = this.isFull || isStalled ? 0 : progress.unsettledTail;
+    const end = Math.max(queue.end - keptBack, this.#untrackedEnd, this.#written, stories?.failedEnd ?? 0);
+    this.#settled = progress.settled;
     this.#owned.noteUnsettled(progress.takeChanges());
+    this.#owned.seen(queue.range(this.#written, end));
+    stories?.take(this.#written, end, this.#owned.settled);
     await this.#record(end, watermark);
     await this.#owned.saveSettled();
     this.#written = end;
@@ -174,7 +194,6 @@ export class HistoryRecorder implements Recorder {
   async #record(end: number, watermark: Position): Promise<void> {
     const { stream } = this.#context;
     const entries = this.#queue.range(this.#written, end);
-    this.#owned.seen(entries);
     const fromTable = Math.max(0, Math.min(end, this.#tableEnd) - this.#written);
     const last = entries.at(-1)?.position ?? watermark;
     if (this.#writer instanceof TableWriter) {

@@ -5,6 +5,7 @@ import type { Finding } from '../../findings/finding.js';
 import type { DiscardedEvent, HistoryStore } from './history.js';
 import type { IdListStore } from './id-lists.js';
 import type { DeadLetterOutcome, DeadLetterOverview } from './letter-overview.js';
+import type { DeadLetterReason } from './letter-reason.js';
 import type { KeyMappingStore } from '../source/key-mapping.js';
 import type { StateStore } from './state-store.js';
 import type { StrandlineError } from '../../errors/errors.js';
@@ -33,21 +34,6 @@ export interface Failure {
   /** A short form of each attempt's error. */
   readonly history: FailureHistory;
 }
-
-/** Why an event is in the dead-letter table. */
-export type DeadLetterReason =
-  /** Its handler failed permanently. */
-  | 'failed'
-  /** It follows a parked event of the same key. */
-  | 'behind'
-  /** Its key had filled its share of the window. */
-  | 'overflow'
-  /** Its handler crashed the process. */
-  | 'crash'
-  /** An operator parked or skipped it. */
-  | 'operator'
-  /** Its row could not be mapped. The event has what could be read, and is never given to a handler. */
-  | 'undeliverable';
 
 /** The state of a dead letter. Only `waiting` ones block their key. */
 export type DeadLetterState = 'waiting' | 'handled' | 'skipped' | 'discarded';

@@ -2,6 +2,7 @@ import type { EventRecord } from '../../events/event-record.js';
 import type { Transaction } from '../../events/event.js';
 import type { Position } from '../../position.js';
 import type { SourceIdentity } from '../offsets/source-identity.js';
+import type { EventStory, RecordedOutcomes } from './stories.js';
 
 /** Identifies the owner that writes. A write with an older epoch than the claimed one is refused. */
 export interface HistoryFence {
@@ -40,6 +41,12 @@ export interface HistoryEntry {
   readonly hasOldTime?: true;
   /** Null unless payloads are kept. */
   readonly content: EventContent | null;
+  /**
+   * Only in a write to a store that has `outcomes`, which returns them: when the event was handled, in Unix seconds or 0 if that is
+   * unknown, and whether a route ignored it.
+   */
+  readonly handledAt?: number;
+  readonly ignored?: boolean;
 }
 
 /**
@@ -87,6 +94,8 @@ export interface HistoryWrite {
   readonly pending: readonly string[];
   /** Ids that were pending and are settled now. */
   readonly settled: readonly string[];
+  /** As for `addStories`, and only for a store that has it. */
+  readonly stories?: readonly EventStory[];
 }
 
 /** Consecutive entries of one span. It is the unit of searching and of expiry. */
@@ -276,8 +285,15 @@ export interface HistoryStore {
   accept?(pipeline: string, rows: readonly IdChecksum[]): Promise<void>;
   /** The checksum that was last accepted for each of the ids that has one. */
   accepted?(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, number | null>>;
+  /**
+   * Adds notes to the stories of their events, in order and from any process. A story is deleted when its event's entry expires, and
+   * when that event is marked as erased.
+   */
+  addStories?(pipeline: string, notes: readonly EventStory[]): Promise<void>;
+  /** Without this method and the one before, `history` shows no times of delivery, no ignored events and no past failures. */
+  outcomes?(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedOutcomes>>;
   /** Deletes remembered ids, once their rows are gone. */
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;
-  /** Converts a small part of what an earlier release stored, which changes no answer. False if nothing was left, or if fenced. */
+  /** Tidies a small part of the history, which changes no answer. False if nothing of an earlier release was left to convert, or if fenced. */
   compact?(fence: HistoryFence): Promise<boolean>;
 }

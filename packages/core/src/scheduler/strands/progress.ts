@@ -59,7 +59,17 @@ export class Progress {
 
   /** Oldest first. */
   *unsettledEvents(): Generator<OutboxEvent> {
-    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) yield mark.event;
+    for (const { event } of this.unsettledEntries()) yield event;
+  }
+
+  *unsettledEntries(): Generator<Entry> {
+    for (let mark = this.#watermark.oldest; mark instanceof Entry; mark = mark.newer) yield mark;
+  }
+
+  /** Gives the event that was tracked last the number of its entry in the history's queue. */
+  recordNewestAs(entry: number): void {
+    const { newest } = this.#watermark;
+    if (newest instanceof Entry && newest.ordinal === this.tracked) newest.recordedAs = entry;
   }
 
   /** Events tracked since the start. */

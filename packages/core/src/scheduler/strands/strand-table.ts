@@ -38,6 +38,8 @@ export class StrandTable {
   readonly stopped: Strand[] = [];
   /** Called for each event whose handler has succeeded. It must not change the executor. */
   onHandled: ((event: OutboxEvent) => void) | null = null;
+  /** The same for the history. */
+  onOutcome: ((event: OutboxEvent, recordedAs: number) => void) | null = null;
   readonly #progress: Progress;
   readonly #heldKeys: ReadonlySet<string>;
   readonly #byKey = new LiveStrands();
@@ -233,6 +235,7 @@ export class StrandTable {
     for (let i = 0; i < count; i += 1) {
       const entry = strand.shift();
       if (isHandled) this.onHandled?.(entry.event);
+      if (isHandled) this.onOutcome?.(entry.event, entry.recordedAs);
       if (origin === 'log') this.#progress.settle(entry);
     }
     if (origin === 'ahead') this.#progress.settled += count;

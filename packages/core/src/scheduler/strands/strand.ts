@@ -19,6 +19,8 @@ const SMALL = 1_024;
 /** An admitted event: its place on its strand, and (as a mark) its place in the watermark. */
 export class Entry extends Mark {
   next: Entry | null = null;
+  /** The number of its entry in the session's queue for the history; -1 if it has none. */
+  recordedAs = -1;
   /** Set if there are groups, once it is admitted. It is only declared, so that other pipelines have no room for it. */
   declare member?: Member<Strand>;
 

@@ -3,6 +3,7 @@ import type { DeadLetter, DeadLetterStoreClient, ResolveCheck } from '@strandlin
 import type { GroupsConfig } from '../../config/groups.js';
 import { isSameKey } from '../../support/short-key.js';
 import { sum } from '../../support/sums.js';
+import { noteAction } from '../action-notes.js';
 import type { OperationsContext } from '../context.js';
 import {
   planChanged,
@@ -102,9 +103,12 @@ export class PlannedActions {
       // Each partition of a log has a transaction of its own. If a later one refuses, the report counts the others.
       for (const selection of selections) {
         const check = checkOf(selection, action === 'retry' ? null : stop, isShown);
+        const at = Date.now();
         const applied = await this.#apply(plan.request, selection, check, isShown);
         if (applied === null && results.length === 0) return null;
-        if (applied !== null) results.push(applied);
+        if (applied === null) continue;
+        results.push(applied);
+        await noteAction(this.#context, selection.name, concerned(action, selection), { at, action });
       }
       return {
         plan,
@@ -149,6 +153,15 @@ export class PlannedActions {
       'Implement resolve in its client, or act on one whole key without a plan, as --yes does.',
     );
   }
+}
+
+/** The ids of the events whose stories get the action. Those behind a retried one have only waited. */
+function concerned(action: DeadLetterRequest['action'], { letters }: Selection): string[] {
+  const retried = (): Selection['letters'] => [
+    ...headsOf(letters).values(),
+    ...letters.filter(({ state }) => state === 'skipped'),
+  ];
+  return (action === 'retry' ? retried() : letters).map(({ eventId }) => eventId);
 }
 
 /** @param stop null for a retry, which cannot collide with a delivery */

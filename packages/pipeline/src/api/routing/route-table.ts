@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import {
   callRecordOf,
+  ignoreCheckOf,
   recordOf,
   routeCheckOf,
   routerKindOf,
@@ -97,6 +98,12 @@ export class RouteTable {
   targetOf({ type }: OutboxEvent): Target | 'ignore' | 'fail' {
     return this.#routes.get(type)?.handle ?? this.#unknown;
   }
+
+  /** Also follows the event into a route that is a router or an inbox. */
+  readonly ignores = (event: OutboxEvent): boolean => {
+    const handle = this.targetOf(event);
+    return typeof handle === 'function' ? ignoreCheckOf(handle)?.(event) === true : handle === 'ignore';
+  };
 
   /** Null if it refuses no event, so that a rebuild need not read its events twice. */
   get check(): RouteCheck | null {

@@ -8,6 +8,7 @@ import {
   remoteClearingOf,
   SENDS_EVENTS,
   sendsEvents,
+  setIgnoreCheck,
   setInboxAccess,
   setRouteCheck,
   type HandlerParts,
@@ -42,6 +43,7 @@ export function route(routes: unknown, options: RouteOptions): Router {
   });
   markAsRouter(router, 'route');
   setRouteCheck(router, table.check);
+  setIgnoreCheck(router, table.ignores);
   setInboxAccess(router, routedInboxes(table));
   return Object.assign(router, combinedParts(table.targets));
 }
@@ -72,6 +74,7 @@ export function routeEffect<Tx>(routes: unknown, options: RouteOptions<[tx: Tx]>
   const router = ownHandler(routeAll, 1);
   markAsRouter(router, 'routeEffect');
   setRouteCheck(router, table.check);
+  setIgnoreCheck(router, table.ignores);
   setInboxAccess(router, routedInboxes(table));
   return router;
 }

@@ -3,6 +3,7 @@ import { deflateRaw } from 'node:zlib';
 import type { HistoryEntry } from '@strandline/core';
 import type { Value } from '../database/dialect.js';
 import { insertRows } from '../database/multi-row.js';
+import { OutcomeWriter } from './chunk-outcomes.js';
 import { ChunkWriter, type Base } from './chunk.js';
 import { delayOf } from './commit-delay.js';
 import { SegmentHashes } from './postings.js';
@@ -21,6 +22,7 @@ const deflate = promisify(deflateRaw);
 
 interface Chunk {
   readonly writer: ChunkWriter;
+  readonly outcomes: OutcomeWriter;
   /** A line of JSON for each entry that has content. */
   readonly contents: string[];
   contentBytes: number;
@@ -54,19 +56,20 @@ export class ChunkRows {
     const size = json === '' ? 0 : Buffer.byteLength(json);
     // Content that the server cannot store is left out, or the offset could never pass its event.
     const contentBytes = size > maxValueBytes ? 0 : size;
-    const { writer, contentBytes: before } = this.#open;
+    const { writer, outcomes, contentBytes: before } = this.#open;
     const hasNoRoom = before > 0 && before + contentBytes > Math.min(CONTENT_BYTES, maxValueBytes);
     const delay = delayOf(entry);
     if (
       hasNoRoom ||
       (this.#open.delay ?? delay) !== delay ||
-      writer.out.length >= CHUNK_BYTES[this.#scope.namespace.dialect.kind]
+      writer.out.length + outcomes.length >= CHUNK_BYTES[this.#scope.namespace.dialect.kind]
     )
       this.#open = this.#begin();
     const chunk = this.#open;
     chunk.delay = delay;
     const from = chunk.writer.out.length;
     chunk.writer.add(entry, contentBytes > 0);
+    chunk.outcomes.add(entry);
     if (contentBytes > 0) chunk.contents.push(json);
     chunk.contentBytes += contentBytes;
     this.hashes.add(this.#earlier + this.#chunks.length - 1, entry);
@@ -75,15 +78,23 @@ export class ChunkRows {
   }
 
   async insert(segment: number): Promise<void> {
-    const rows = this.#chunks.map(async ({ writer, contents, delay }, index): Promise<Value[]> => {
-      const content = contents.length === 0 ? null : await deflate(contents.join('\n'), { level: 1 });
+    const rows = this.#chunks.map(async ({ writer, outcomes, contents, delay }, index): Promise<Value[]> => {
+      const content = outcomes.after(
+        contents.length === 0 ? null : await deflate(contents.join('\n'), { level: 1 }),
+      );
       return [segment, ORDINALS.chunks + this.#earlier + index, delay, segment, writer.out.bytes, content];
     });
     await insertRows(this.#scope.session, this.#scope.entries, ENTRY_COLUMNS, await Promise.all(rows));
   }
 
   #begin(): Chunk {
-    const chunk = { writer: new ChunkWriter(this.#base), contents: [], contentBytes: 0, delay: null };
+    const chunk = {
+      writer: new ChunkWriter(this.#base),
+      outcomes: new OutcomeWriter(),
+      contents: [],
+      contentBytes: 0,
+      delay: null,
+    };
     this.#chunks.push(chunk);
     return chunk;
   }

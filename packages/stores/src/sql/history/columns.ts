@@ -18,6 +18,11 @@ export class NumberColumn {
     return deviates;
   }
 
+  /** Writes the step even if it is the expected one, for a column without flags. */
+  writeStep(out: ByteWriter, value: number): void {
+    if (!this.write(out, value)) out.varint(folded(this.#step));
+  }
+
   read(input: ByteReader, deviates: boolean): void {
     if (deviates) this.#step = unfolded(input.varint());
     this.value += this.#step;

@@ -9,6 +9,7 @@ import { marksIn, rowsOf } from './rows.js';
 import type { Scope } from './scope.js';
 import { nextSegment } from './segments.js';
 import { deleteExpiredSpans } from './spans.js';
+import { expireStories } from './story-rows.js';
 
 /** Only the first segment qualifies, so that a clock that steps back cannot open a hole inside a span. */
 export async function expiredSegment(scope: Scope): ReturnType<HistoryStore['expired']> {
@@ -38,6 +39,7 @@ export async function expire(
   const latest = new Map(entries.map((entry) => [entry.id, entry]));
   await new RememberedIds(scope).add(remember.map((id) => latest.get(id) ?? { id, checksum: null }));
   await session.run(`delete from ${scope.entries} where segment = ?`, [segment.id]);
+  await expireStories(scope, idsOf(entries), lastCommit);
   // A row that still exists can be replayed from the table, so it keeps its mark until its id is forgotten.
   const kept = new Set(remember);
   await unmark(

@@ -21,7 +21,7 @@ export type MarkScope = Pick<Scope, 'session' | 'namespace' | 'ids' | 'pipeline'
 
 export const ID_COLUMNS = ['pipeline', 'pending', 'id_hash', 'event_id'];
 
-/** The values of the column `pending`. A page and its stamps have many ids: see `RememberedIds`. */
+/** The values of the column `pending`. A page and its stamps have many ids: see `RememberedIds`. A story's row has JSON. */
 export const KINDS = {
   remembered: 0,
   pending: 1,
@@ -30,6 +30,7 @@ export const KINDS = {
   accepted: 4,
   stamps: 5,
   erased: 6,
+  story: 7,
 } as const;
 
 /** A set of one pipeline's event ids, with a row for each: pending, discarded, erased or accepted by an operator, or remembered by an earlier release. */
@@ -124,6 +125,6 @@ export function idsOf(page: readonly { readonly id: string }[]): string[] {
 }
 
 /** 63 bits, as decimal text. Unlike the hash of an entry, it has to be unique. */
-function wideHash(id: string): string {
+export function wideHash(id: string): string {
   return String(hashOf(id).readBigUInt64BE() >> 1n);
 }

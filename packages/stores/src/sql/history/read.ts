@@ -12,7 +12,7 @@ import { IdMarks } from './id-marks.js';
 import { locateOldRows } from './old-rows.js';
 import { Places, type Field, type Ordinals } from './places.js';
 import { RememberedIds } from './remembered-ids.js';
-import { entriesIn, readRows, type EntryRow, type Part } from './rows.js';
+import { entriesIn, readRows, type Content, type EntryRow, type Part } from './rows.js';
 import { VERSIONS } from './schema.js';
 import type { Scope } from './scope.js';
 import { lastWhere, nextSegment, segmentsById } from './segments.js';
@@ -115,7 +115,7 @@ export async function locate(
 export async function* rowsAt(
   scope: Scope,
   located: Located,
-  content: boolean,
+  content: Content,
   span?: number,
 ): AsyncGenerator<EntryRow[]> {
   const sizeOf = ([, ordinals]: Located[number]): number =>
@@ -129,7 +129,7 @@ export async function* rowsAt(
       const segment = segments.get(id);
       return segment === undefined || (span ?? segment.span) !== segment.span ? [] : [[segment, ordinals]];
     });
-    for (const some of pagesOf(parts, ([{ contentBytes }]) => (content ? contentBytes : 0)))
+    for (const some of pagesOf(parts, ([{ contentBytes }]) => (content === true ? contentBytes : 0)))
       yield await readRows(scope, some, content);
   }
 }

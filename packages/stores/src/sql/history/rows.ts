@@ -8,6 +8,7 @@ import {
 } from '@strandline/core';
 import type { Row } from '../database/dialect.js';
 import { integerOf } from '../database/row.js';
+import { MAX_TRAILER, outcomesIn, trailerOf } from './chunk-outcomes.js';
 import { ChunkReader, ChunkWriter, type StoredEntry } from './chunk.js';
 import { OLD_TIME, withDelay } from './commit-delay.js';
 import { oldRowWith, readOldRow } from './old-rows.js';
@@ -62,6 +63,11 @@ export class EntryRow {
     return this.#delay === OLD_TIME ? entries.map((entry) => ({ ...entry, hasOldTime: true })) : entries;
   }
 
+  /** In the order of its entries, and empty if they are unknown. The trailer must have been selected. */
+  outcomes(): ReturnType<typeof outcomesIn> {
+    return outcomesIn(trailerOf(this.#row['trailer'] as Buffer | null));
+  }
+
   /** The column `content` without that of some entries. A chunk keeps their lines, because its entries are matched with them by number. */
   contentWithout(isErased: (stored: StoredEntry) => boolean): Buffer {
     const lines: string[] = [];
@@ -71,7 +77,10 @@ export class EntryRow {
     });
     return this.ordinal < ORDINALS.chunks
       ? Buffer.from(lines.join())
-      : deflateRawSync(lines.join('\n'), { level: 1 });
+      : Buffer.concat([
+          deflateRawSync(lines.join('\n'), { level: 1 }),
+          trailerOf(this.#row['content'] as Buffer),
+        ]);
   }
 
   /** The column `data` with other keys. */
@@ -95,16 +104,21 @@ export class EntryRow {
 
 export type Part = readonly [segment: Segment, ordinals: Ordinals];
 
+/** Whether to read the column `content`. `trailer` reads only the outcomes at its end. */
+export type Content = boolean | 'trailer';
+
 /** The rows in the order of segments and entries. A segment that has expired has none. */
-export async function readRows(scope: Scope, parts: readonly Part[], content: boolean): Promise<EntryRow[]> {
+export async function readRows(scope: Scope, parts: readonly Part[], content: Content): Promise<EntryRow[]> {
   if (parts.length === 0) return [];
   const conditions = parts.map(([{ id }, ordinals]) => {
     const among =
       ordinals === 'whole' ? `between 0 and ${String(ORDINALS.nodes)}` : `in (${[...ordinals].join()})`;
     return `(segment = ${String(id)} and ordinal ${among})`;
   });
+  const trailer = `substring(content from greatest(1, length(content) - ${String(MAX_TRAILER)})) as trailer, `;
   const { rows } = await scope.session.run(
-    `select segment, ordinal, key_hash, data, case when content is null then 1 else 0 end as bare, ${content ? '' : 'null as '}content
+    `select segment, ordinal, key_hash, data, case when content is null then 1 else 0 end as bare,
+      ${content === 'trailer' ? trailer : ''}${content === true ? '' : 'null as '}content
       from ${scope.entries} where ${conditions.join(' or ')}`,
   );
   const bySegment = new Map(parts.map(([{ id }]): [number, Row[]] => [id, []]));
@@ -119,7 +133,7 @@ export async function readRows(scope: Scope, parts: readonly Part[], content: bo
   return found.flat();
 }
 
-export function rowsOf(scope: Scope, segment: Segment, content: boolean): Promise<EntryRow[]> {
+export function rowsOf(scope: Scope, segment: Segment, content: Content): Promise<EntryRow[]> {
   return readRows(scope, [[segment, 'whole']], content);
 }
 

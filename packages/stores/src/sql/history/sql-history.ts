@@ -2,6 +2,7 @@ import type {
   DiscardedEvent,
   EntryPlace,
   ErasureMark,
+  EventStory,
   HistoryEntry,
   HistoryFence,
   HistoryHold,
@@ -13,6 +14,7 @@ import type {
   HistoryWrite,
   IdChecksum,
   RecordedId,
+  RecordedOutcomes,
   RememberedId,
 } from '@strandline/core';
 import { readAhead } from '@strandline/core/timing';
@@ -35,6 +37,7 @@ import { OWNERS, VERSIONS } from './schema.js';
 import { Scope } from './scope.js';
 import { nextSegment } from './segments.js';
 import { readState, saveSpan } from './spans.js';
+import { addStories, eraseStories, outcomesOf, sweepStories } from './story-rows.js';
 
 /** The history tables. Each change is one transaction that first locks the owner's row; reads are single statements. */
 export class SqlHistory implements HistoryStore {
@@ -44,6 +47,8 @@ export class SqlHistory implements HistoryStore {
   readonly #statements: SqlSession;
   /** The server on which each pipeline was last claimed. */
   readonly #claimedOn = new Map<string, string>();
+  /** Where the sweep of each pipeline's stories continues. */
+  readonly #sweptTo = new Map<string, string | null>();
   #hasTables = false;
 
   /** Two queues, so that a long replay does not delay the offset. */
@@ -95,6 +100,7 @@ export class SqlHistory implements HistoryStore {
       const pending = new IdMarks(scope, 'pending');
       await pending.remove(write.settled);
       await pending.add(write.pending);
+      await addStories(scope, write.stories ?? []);
       await session.run(`update ${scope.owners} set revision = revision + 1 where id = ?`, [scope.pipeline]);
       return 'stored';
     });
@@ -200,6 +206,7 @@ export class SqlHistory implements HistoryStore {
     return this.#writer.run(async (session) => {
       const scope = await this.#lock(session, fence);
       if (scope === 'fenced') return false;
+      this.#sweptTo.set(fence.pipeline, await sweepStories(scope, this.#sweptTo.get(fence.pipeline) ?? null));
       if (scope.version < VERSIONS.converted) {
         if (await convertSegment(scope)) return true;
         await setVersion(scope, VERSIONS.converted);
@@ -231,7 +238,9 @@ export class SqlHistory implements HistoryStore {
       const scope = isShared(name)
         ? sharedScope(session, namespace)
         : await Scope.of(session, namespace, name, true);
-      if (scope !== null) await markErased(scope, name, marks);
+      if (scope === null) return;
+      await markErased(scope, name, marks);
+      if (!isShared(name)) await eraseStories(scope, marks);
     });
   }
 
@@ -248,6 +257,15 @@ export class SqlHistory implements HistoryStore {
 
   replaceKeys(pipeline: string, entries: readonly (EntryPlace & { readonly key: string })[]): Promise<void> {
     return this.#rewrite(pipeline, entries, replaceKeys);
+  }
+
+  addStories(pipeline: string, notes: readonly EventStory[]): Promise<void> {
+    return this.#rewrite(pipeline, notes, addStories);
+  }
+
+  async outcomes(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedOutcomes>> {
+    const scope = await this.#scope(pipeline);
+    return scope === null ? new Map() : outcomesOf(scope, ids);
   }
 
   async accept(pipeline: string, rows: readonly IdChecksum[]): Promise<void> {
