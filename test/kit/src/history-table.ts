@@ -1,7 +1,9 @@
 import {
   keyStampOf,
   UNDELIVERABLE_CHECKSUM,
+  withNote,
   type EntryPlace,
+  type EventStory,
   type HistoryEntry,
   type HistoryHold,
   type HistorySegment,
@@ -38,6 +40,7 @@ export class HistoryTable {
   /** The keys of each discarded id. */
   discarded = new Map<string, readonly string[]>();
   accepted = new Map<string, number>();
+  stories = new Map<string, readonly EventStory[]>();
   holds = new Map<string, HistoryHold>();
   #spans = new Map<number, { readonly span: HistorySpan; readonly writtenAt: number }>();
   #lastSegment = 0;
@@ -48,6 +51,7 @@ export class HistoryTable {
     copy.remembered = new Map(this.remembered);
     copy.discarded = new Map(this.discarded);
     copy.accepted = new Map(this.accepted);
+    copy.stories = new Map(this.stories);
     copy.holds = new Map(this.holds);
     copy.#spans = new Map(this.#spans);
     copy.#lastSegment = this.#lastSegment;
@@ -70,6 +74,10 @@ export class HistoryTable {
     for (const id of settled) this.pending.delete(id);
     for (const id of pending) this.pending.add(id);
     this.revision += 1;
+  }
+
+  addStories(notes: readonly EventStory[]): void {
+    for (const note of notes) this.stories.set(note.id, withNote(this.stories.get(note.id) ?? [], note));
   }
 
   /** Segments that were last written before this time are past the retention. */

@@ -1,5 +1,6 @@
 import type {
   ErasureMark,
+  EventStory,
   HistoryEntry,
   HistoryFence,
   HistorySpan,
@@ -15,6 +16,8 @@ export class MemoryHistory {
   keepsStamps = true;
   /** True adds the optional methods for erasure. They cost queries, which would change every simulated schedule. */
   erases = false;
+  /** The same for stories. They do not expire here. */
+  keepsStories = false;
   #erased = new Map<string, readonly ErasureMark[]>();
   #tables = new Map<string, HistoryTable>();
   readonly #now: () => number;
@@ -40,6 +43,10 @@ export class MemoryHistory {
     return this.#tables.get(pipeline)?.segments.flatMap(({ entries }) => entries) ?? [];
   }
 
+  stories(pipeline: string): ReadonlyMap<string, readonly EventStory[]> {
+    return this.#tables.get(pipeline)?.stories ?? new Map();
+  }
+
   spans(pipeline: string): readonly HistorySpan[] {
     return this.#tables.get(pipeline)?.state().spans ?? [];
   }
@@ -59,6 +66,7 @@ export class MemoryHistory {
     const tableOf = (pipeline: string): HistoryTable | undefined => this.#tables.get(pipeline);
     return {
       ...(this.erases && this.#erasure()),
+      ...(this.keepsStories && this.#stories()),
       claim: ({ pipeline, epoch }, { retention, payloads }) =>
         done(() => {
           const table = tableOf(pipeline) ?? new HistoryTable();
@@ -71,6 +79,7 @@ export class MemoryHistory {
           if (table.isRestored) return 'fenced';
           if (table.revision !== write.revision) return 'changed';
           table.write(write, this.#now());
+          this.#addStories(fence.pipeline, write.stories ?? []);
           return 'stored';
         }),
       state: (pipeline) => done(() => tableOf(pipeline)?.state() ?? null),
@@ -174,6 +183,27 @@ export class MemoryHistory {
     };
   }
 
+  #stories(): Pick<HistoryStore, 'addStories' | 'outcomes'> {
+    const outcomesOf = (pipeline: string, id: string) => ({
+      entries: this.all(pipeline)
+        .filter((entry) => entry.id === id)
+        .map(({ position, handledAt = 0, ignored = false }) => ({ position, handledAt, ignored })),
+      stories: this.stories(pipeline).get(id) ?? [],
+    });
+    return {
+      addStories: (pipeline, notes) =>
+        done(() => {
+          this.#addStories(pipeline, notes);
+        }),
+      outcomes: (pipeline, ids) => done(() => new Map(ids.map((id) => [id, outcomesOf(pipeline, id)]))),
+    };
+  }
+
+  #addStories(pipeline: string, notes: readonly EventStory[]): void {
+    const erased = this.#erased.get(pipeline) ?? [];
+    this.#tables.get(pipeline)?.addStories(notes.filter((note) => !erased.some(({ id }) => id === note.id)));
+  }
+
   #erasure(): Pick<HistoryStore, 'markErased' | 'erased' | 'removeContent' | 'replaceKeys'> {
     const erasureMarksOf = (name: string): readonly ErasureMark[] => this.#erased.get(name) ?? [];
     return {
@@ -181,6 +211,7 @@ export class MemoryHistory {
         done(() => {
           const others = erasureMarksOf(name).filter(({ id }) => !marks.some((mark) => mark.id === id));
           this.#erased.set(name, [...others, ...marks]);
+          for (const { id } of marks) this.#tables.get(name)?.stories.delete(id);
         }),
       erased: (name, ids) => done(() => erasureMarksOf(name).filter(({ id }) => ids.includes(id))),
       removeContent: (pipeline, entries) => done(() => this.#tables.get(pipeline)?.removeContent(entries)),

@@ -9,7 +9,7 @@ import { playOnThreads } from './threads.js';
 
 const { values } = parseArgs({
   options: {
-    /** `delivery`, `bursts`, `overflow`, `groups`, `waits`, `recovery`, `projections`, `restores` or `environments`. Default: all. */
+    /** `delivery`, `bursts`, `overflow`, `groups`, `waits`, `recovery`, `stories`, `projections`, `restores` or `environments`. Default: all. */
     only: { type: 'string' },
     seed: { type: 'string', default: String(testSeed) },
     runs: { type: 'string' },
@@ -38,7 +38,7 @@ const names = Object.keys(simulations)
   .filter((name) => (values.only ?? name) === name);
 if (names.length === 0)
   refuse(
-    `--only takes delivery, bursts, overflow, groups, waits, recovery, projections, restores or environments, not ${String(values.only)}.`,
+    `--only takes delivery, bursts, overflow, groups, waits, recovery, stories, projections, restores or environments, not ${String(values.only)}.`,
   );
 
 if (values['record-mutations']) {

@@ -1639,6 +1639,21 @@ const restores: readonly Mutation[] = [
   },
 ];
 
+const stories: readonly Mutation[] = [
+  {
+    name: 'a pending entry keeps the time that it expected',
+    file: 'recovery/history/story-notes.js',
+    line: 'this.#owned.stories.push({ id, committedAt: null, outcome: null });',
+    becomes: ';',
+  },
+  {
+    name: 'a note that is stored twice counts twice',
+    file: 'core/ports/sql-store/stories.js',
+    line: 'next.lastAt <= before.lastAt',
+    becomes: 'false',
+  },
+];
+
 export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = {
   delivery,
   bursts,
@@ -1646,6 +1661,7 @@ export const mutations: Readonly<Record<SimulationName, readonly Mutation[]>> = 
   groups,
   waits,
   recovery,
+  stories,
   projections,
   restores,
   environments,

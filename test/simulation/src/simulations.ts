@@ -7,6 +7,7 @@ export const simulations = {
   groups: async () => (await import('./delivery.js')).groups,
   waits: async () => (await import('./delivery.js')).waits,
   recovery: async () => (await import('./recovery/recovery.js')).recovery,
+  stories: async () => (await import('./recovery/recovery.js')).stories,
   projections: async () => (await import('./projections/projections.js')).projections,
   restores: async () => (await import('./restores/restores.js')).restores,
 } as const;

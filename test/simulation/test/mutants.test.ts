@@ -18,6 +18,7 @@ describe.each([
   { name: 'waits', runs: 120 },
   { name: 'recovery', runs: 600 },
   { name: 'projections', runs: 60 },
+  { name: 'stories', runs: 200 },
   { name: 'restores', runs: 60 },
   { name: 'environments', runs: 240 },
 ] as const)('$name', ({ name, runs }) => {

@@ -59,3 +59,9 @@ test(
       expect(figures.seen[count], count).toBeGreaterThan(0);
   },
 );
+
+test('the story of an event has no wrong time or attempt, whatever fails', { timeout: 240_000 }, async () => {
+  const figures = await simulate('stories', '--seed', String(testSeed), '--runs', String(SHORT_RUN.stories));
+  expect(violations('stories', figures)).toEqual([]);
+  for (const count of ['times', 'stories']) expect(figures.seen[count], count).toBeGreaterThan(0);
+});

@@ -15,6 +15,7 @@ export const SHORT_RUN: Readonly<Record<SimulationName, number>> = {
   groups: 8,
   waits: 10,
   recovery: 200,
+  stories: 60,
   projections: 60,
   restores: 40,
   environments: 80,

@@ -26,6 +26,7 @@ const WRITES: ReadonlySet<string> = new Set([
     'setNote',
     'setPage',
     'markErased',
+    'addStories',
     'removeContent',
     'replaceKeys',
     'erase',
@@ -119,6 +120,7 @@ export class Client {
     world.oracle.read(PIPELINE, row);
     if (row.fate === 'poison' || (row.fate === 'flaky' && row.n >= world.healedBelow)) {
       world.failedLive.add(row);
+      world.stories?.ended(row, event, ctx, true);
       world.say(() => `${process.name} fails ${nameOf(row)} at ${event.position}`);
       throw new PermanentError('The simulated handler has failed.');
     }
@@ -134,6 +136,7 @@ export class Client {
         isLate: isOvertaken(),
       });
     });
+    world.stories?.ended(row, event, ctx, false);
   }
 
   #note(pipeline: string, event: OutboxEvent): Promise<void> {

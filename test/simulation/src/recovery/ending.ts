@@ -21,6 +21,7 @@ export async function finish(world: World): Promise<void> {
   if (faults.isLossUnreported) oracle.broken('lost commits are not reported', 'the saved offset covered one');
   world.erasures.checkStores();
   if (!world.hasHistory) return;
+  if (world.stories !== null) await world.stories.check();
   const wasIntact =
     !faults.needsOperator && !faults.wasOffsetSet && oracle.excuses.size === 0 && !world.wasHistoryOff;
   const first = await verdict(world);

@@ -1,15 +1,12 @@
 import { tally } from '../figures.js';
 import type { Kept } from '../shrink.js';
-import { Simulation } from '../simulation.js';
+import { Simulation, type Definition } from '../simulation.js';
 import { found } from './found.js';
 import { PLAIN_SETUP, recoveryScenarioOf, type RecoveryScenario } from './scenario.js';
 import { World } from './world.js';
 
-/** History, verify, repair, prune and replay, while the log and the stores go back in time. */
-export const recovery = new Simulation<RecoveryScenario>({
+const common: Omit<Definition<RecoveryScenario>, 'found' | 'scenarioOf'> = {
   runs: { default: 10_000, mutant: 1_000 },
-  found,
-  scenarioOf: recoveryScenarioOf,
   worldOf: (scenario, trace) => new World(scenario, trace),
   figuresOf: ({ commits, faults, commands }) => ({
     rows: commits.reduce((sum, { rows }) => sum + rows.length, 0),
@@ -19,6 +16,24 @@ export const recovery = new Simulation<RecoveryScenario>({
     commits.length + faults.length + commands.length + Object.keys(PLAIN_SETUP).length,
   without,
   ruleOf: (error) => error?.message.split(':')[0] ?? null,
+};
+
+/** History, verify, repair, prune and replay, while the log and the stores go back in time. */
+export const recovery = new Simulation<RecoveryScenario>({
+  ...common,
+  found,
+  scenarioOf: recoveryScenarioOf,
+});
+
+/** The same world and rules with a history that keeps stories. Every fifth schedule is calm, so that nothing may be missing from them. */
+export const stories = new Simulation<RecoveryScenario>({
+  ...common,
+  found: [],
+  scenarioOf: (seed) => ({
+    ...recoveryScenarioOf(seed),
+    ...(seed % 5 === 0 && { faults: [], commands: [] }),
+    hasStories: true,
+  }),
 });
 
 function without(scenario: RecoveryScenario, kept: Kept): RecoveryScenario {

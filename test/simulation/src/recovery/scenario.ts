@@ -87,6 +87,8 @@ export interface RecoveryScenario {
   readonly commands: readonly Scheduled<Command>[];
   /** The source cannot tell whether a process holds its lock. */
   readonly hidesLock?: true;
+  /** The history keeps outcomes and stories, as the SQL store does. Its further writes would change every earlier schedule. */
+  readonly hasStories?: true;
 }
 
 export interface Setup {

@@ -20,6 +20,7 @@ import { pointOf } from './positions.js';
 import { COMMAND_TIMEOUT, Process } from './process.js';
 import { SHORT_RETENTION, type PlannedRow, type RecoveryScenario } from './scenario.js';
 import { Service } from './service.js';
+import { StoryOracle } from './stories.js';
 
 /** How a command has ended. */
 export type Outcome<T> =
@@ -73,6 +74,9 @@ export class World implements Facts {
     /** Comparisons that read only the recent rows, and those that had to read all after that. */
     bounded: 0,
     unbounded: 0,
+    /** Recorded times of delivery, and stories with a failure. */
+    times: 0,
+    stories: 0,
   };
   /** Every row that has committed, by its number, and those that a failover has discarded. */
   readonly rows: Row[] = [];
@@ -117,6 +121,7 @@ export class World implements Facts {
   /** The faults are over, and the pipeline has saved an offset behind the last row. */
   isCaughtUp = false;
   wasHistoryOff: boolean;
+  readonly stories: StoryOracle | null;
   #hasHistory: boolean;
   #processes = 0;
   #error: Error | null = null;
@@ -136,6 +141,8 @@ export class World implements Facts {
     this.database = new Database(scenario.setup);
     this.store.history.keepsStamps = scenario.setup.forgetsKeys !== true;
     this.store.history.erases = scenario.commands.some(({ kind }) => kind === 'erase');
+    this.store.history.keepsStories = scenario.hasStories === true;
+    this.stories = scenario.hasStories === true ? new StoryOracle(this) : null;
     this.#hasHistory = scenario.setup.history;
     this.wasHistoryOff = !this.#hasHistory;
     this.oracle.unrecordedBelow = this.#hasHistory ? 0 : Infinity;
