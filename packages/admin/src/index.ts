@@ -8,6 +8,7 @@ export type {
   FindingResponse,
   KeyResponse,
   KeyEventsResponse,
+  StoryResponse,
   KeyWaitResponse,
   QuestionLabels,
   DeadLetterResponse,

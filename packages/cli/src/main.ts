@@ -30,7 +30,7 @@ const COMMANDS: Readonly<Record<string, readonly CommandModule[]>> = {
     [['status'], async () => (await import('./commands/status/command.js')).addStatus],
     [['health'], async () => (await import('./commands/health/command.js')).addHealth],
     [['tail'], async () => (await import('./commands/tail.js')).addTail],
-    [['history'], async () => (await import('./commands/history.js')).addHistory],
+    [['history'], async () => (await import('./commands/history/command.js')).addHistory],
   ],
   'Handle failures:': [
     [

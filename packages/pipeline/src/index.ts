@@ -89,6 +89,14 @@ export type { OffsetMove } from './operations/offset-move.js';
 export { definePipeline } from './api/define-pipeline.js';
 export type { EraseOptions, Pipeline } from './api/pipeline.js';
 export type { HistoryClient, HistoryCoverage, KeyEvents, RecordedEvent } from './operations/history.js';
+export { EVENT_STATES, type EventTrouble } from './operations/story/event-outcome.js';
+export {
+  firstResolved,
+  storyOf,
+  type ConsumerOutcome,
+  type KeyStory,
+  type StoryEvent,
+} from './operations/story/key-story.js';
 export type { WaitOptions, WaitResult } from './operations/wait/waiters.js';
 export {
   parseTime,

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { route } from 'strandline';
 import { mountAdmin } from 'strandline/admin';
 import { testBrowser, waitUntil, type TestBrowser } from '@strandline/test-kit';
 import type { Page } from 'playwright-core';
@@ -362,4 +363,22 @@ test('shows the outage of one group as one problem, and lists the group', async 
   const row = panel(page, 'Groups with a backlog: 1').getByRole('row').filter({ hasText: 'acme' });
   expect((await row.getByRole('cell').allTextContents()).slice(0, 3)).toEqual(['acme', 'outage', '40']);
   expect(await page.getByRole('listitem').filter({ hasText: 'acme-' }).count()).toBe(0);
+});
+
+test('a key shows what each pipeline has done with its events', async () => {
+  await using own = await ConsoleStage.open('postgres');
+  const mails = own.define('mails', { handle: route({}, { unknown: 'ignore' }) });
+  const admin = await own.serve({ pipelines: [own.pipeline, mails] });
+  await own.pipeline.start();
+  await mails.start();
+  await own.breakDown('order-7');
+  own.broken.clear();
+  await own.pipeline.retryAll();
+  await using opened = await openConsole(browser, admin.url, '#/mails/key?key=order-7');
+  const story = panel(opened.page, 'All consumers');
+  await story.getByText(/^First failed .+, 4 attempts$/).waitFor(SOON);
+  await story.getByText('Last error: TypeError: the carrier answered 503 after 3 s').waitFor();
+  await story.getByText(/^Operator: retry, /).waitFor();
+  expect(await story.locator('.badge').allTextContents()).toEqual(['delivered', 'ignored']);
+  expect(await fitsOnPhone(opened.page)).toBe(true);
 });

@@ -71,6 +71,12 @@ test('without --pipeline, commands cover the consumers of one outbox', { timeout
       { pipeline: mails, delivered: 4, parked: 2 },
     ],
   });
+  expect(await ok('history --key ann')).toMatch(
+    /-shop +\S+-mails +POSITION\n.* 1 +delivered \S+Z +delivered .*\n.* 2 +delivered \S+ +parked .*\n.* 3 +delivered \S+ +parked [^]*event 2 in \S+-mails: parked, 1 attempt\n.*failed with PermanentError.*fails\n[^]*-mails: key ann \(parked\)/,
+  );
+  expect(await json('history --key bob')).toMatchObject({
+    events: [{ id: '4', consumers: [shop, mails].map((pipeline) => ({ pipeline, state: 'delivered' })) }],
+  });
   expect(await ok('dead-letters list --limit 1')).toContain(`next page: --pipeline ${mails} --after 1`);
   expect(await json('dead-letters show 1')).toMatchObject({ pipelines: [{ pipeline: mails }] });
   expect(await app.command('dead-letters show 9')).toMatchObject({ code: 1 });

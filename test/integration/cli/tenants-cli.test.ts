@@ -146,9 +146,13 @@ describe.each(sourceKinds)('%s', (kind) => {
       await runSql(database.url, 'delete from events where id in (2, 4)');
       await runSql(database.url, `update events set type = 'other' where id = 3`);
       const lines = (await shop.command('history', '--key', '42')).stdout.split('\n').slice(1, 5);
-      expect(lines.map((line) => line.split(/ {2,}/).slice(4).join())).toEqual([
+      expect(lines.map((line) => line.split(/ {2,}/).slice(2, 4).join())).toEqual([
         'step.1,acme',
-        ...(payloads ? ['step.2,acme', 'step.3,acme'] : ['(row deleted)', '(row changed)']),
+        ...(payloads
+          ? ['step.2,acme', 'step.3,acme']
+          : [/^\(row deleted\),[a-z]/, /^\(row changed\),[a-z]/].map(
+              (row) => expect.stringMatching(row) as string,
+            )),
         'step.4,globex',
       ]);
     },

@@ -89,7 +89,7 @@ describe.each(sourceKinds)('the coverage of the history on %s', (kind) => {
     const store = stage.store();
     const history = store.history?.('if-present');
     expect(await history?.pendingIds(stage.name)).toEqual([stuck]);
-    expect((await stage.define().history?.ofKey('stuck'))?.events).toMatchObject([{ state: 'pending' }]);
+    expect((await stage.define().history?.ofKey('stuck'))?.events).toMatchObject([{ state: 'retrying' }]);
 
     const next = await stage.deliver(['stuck']);
     expect(await history?.pendingIds(stage.name)).toEqual([]);

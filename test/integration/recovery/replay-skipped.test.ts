@@ -40,7 +40,7 @@ test.each(sourceKinds)('%s: a replay passes over the events that were skipped li
     'the discarded dead letter is deleted',
     async () => (await next.deadLetters?.list({ key: 'gone' }, { after: null, limit: 1 }))?.length === 0,
   );
-  expect(await statesOf(next, 'gone')).toBe('skipped,delivered');
+  expect(await statesOf(next, 'gone')).toBe('discarded,delivered');
   await next.stop();
 
   const seen: string[] = [];
@@ -95,7 +95,7 @@ test('the history tells a skipped or discarded event from a later row with its i
   await waitUntil('the second has settled', async () => /,(?!pending)/.test(await statesOf(live, 'a')));
   expect(await statesOf(live, 'a')).toBe('skipped,delivered');
   await live.deadLetters?.discard('a');
-  expect(await statesOf(live, 'a')).toBe('skipped,delivered');
+  expect(await statesOf(live, 'a')).toBe('discarded,delivered');
   await live.stop();
   const next = await stage.start({ handle });
   await stage.insert('b');
@@ -103,7 +103,7 @@ test('the history tells a skipped or discarded event from a later row with its i
     'only a mark is left',
     async () => (await next.deadLetters?.list({ key: 'a' }, { after: null, limit: 1 }))?.length === 0,
   );
-  expect(await statesOf(next, 'a')).toBe('skipped,delivered');
+  expect(await statesOf(next, 'a')).toBe('discarded,delivered');
 });
 
 test.each(['mysql', 'mariadb'] as const)(

@@ -14,7 +14,7 @@ describe.each(releases('postgres-plans'))('release %s', (release) => {
       const golden = await restored(kind, marked);
       await expectWhole(golden, marked);
       await using pipeline = golden.define({ onUndeliverable: 'park' });
-      expect((await pipeline.history?.ofKey('bad'))?.events).toMatchObject([{ id: '2', state: 'skipped' }]);
+      expect((await pipeline.history?.ofKey('bad'))?.events).toMatchObject([{ id: '2', state: 'discarded' }]);
       golden.failing = ['2'];
       const replay = await pipeline.replay({ from: 'earliest' });
       expect(await replay.finished).toMatchObject({ state: 'completed', complete: true, passedOver: 2 });

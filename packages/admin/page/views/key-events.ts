@@ -3,7 +3,7 @@ import type { KeyEventsResponse, KeyResponse } from '@strandline/admin';
 type Recorded = KeyEventsResponse['events'][number];
 
 /** One event of a key, wherever it is now. */
-export interface KeyEvent extends Omit<Recorded, 'state' | 'transaction' | 'discarded'> {
+export interface KeyEvent extends Omit<Recorded, 'state' | 'transaction'> {
   readonly state: string;
   /** The number of its dead letter. */
   readonly letter?: string;
@@ -12,7 +12,7 @@ export interface KeyEvent extends Omit<Recorded, 'state' | 'transaction' | 'disc
 }
 
 const LETTER_STATES: Readonly<Record<string, string>> = { waiting: 'dead letter', handled: 'delivered' };
-const FINISHED = ['delivered', 'skipped', 'discarded'];
+const FINISHED = ['delivered', 'ignored', 'skipped', 'discarded'];
 /** The most recorded events that the API lists by default. */
 const LISTED_EVENTS = 100;
 
@@ -24,9 +24,9 @@ export function eventsOf(
   recorded: readonly Recorded[],
   { letters, waiting, strand }: Pick<KeyResponse, 'letters' | 'waiting' | 'strand'>,
 ): KeyEvent[] {
-  const known = recorded.map(({ discarded, ...one }): KeyEvent => ({
+  const known = recorded.map((one): KeyEvent => ({
     ...one,
-    state: discarded === true ? 'discarded' : one.state === 'parked' ? 'dead letter' : one.state,
+    state: one.state === 'parked' ? 'dead letter' : one.state,
     isRecorded: true,
   }));
   const add = (event: Omit<KeyEvent, 'isRecorded'>): number => {
@@ -38,7 +38,9 @@ export function eventsOf(
     );
     const same = known[at];
     if (same === undefined) return known.push({ ...event, isRecorded: false }) - 1;
-    known[at] = { ...same, ...event, position: same.position };
+    // A handled dead letter does not say whether a function has seen it.
+    const state = event.state === 'delivered' && same.state === 'ignored' ? same.state : event.state;
+    known[at] = { ...same, ...event, state, position: same.position };
     return at;
   };
   const stored = [...(letters ?? [])]
@@ -77,7 +79,10 @@ function merged(recorded: readonly KeyEvent[], queue: readonly KeyEvent[]): KeyE
     // The oldest recorded event is stored and yet not in the queue, so it lies beyond the part that is listed.
     if (oldest.state === 'dead letter') return true;
     // An event that still waits cannot precede a delivered one.
-    return timeOf(event) === timeOf(oldest) && (oldest.state === 'pending' || FINISHED.includes(event.state));
+    return (
+      timeOf(event) === timeOf(oldest) &&
+      (['pending', 'retrying'].includes(oldest.state) || FINISHED.includes(event.state))
+    );
   };
   return [
     ...queue.filter((event, index) => !event.isRecorded && isOlder(event, index)),

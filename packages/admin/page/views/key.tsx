@@ -10,11 +10,12 @@ import { Facts, Loading, Panel } from '../components/panel.tsx';
 import { ProblemBox } from '../components/problem.tsx';
 import { UntrustedText, KeyText } from '../components/text.tsx';
 import { DEFAULT_FILTER, href } from '../routing/route.ts';
-import { now } from '../state/live.ts';
+import { now, snapshots } from '../state/live.ts';
 import { usePolled } from '../state/polled.ts';
 import { amount, count } from '../text/numbers.ts';
 import { ago, clock, due, span } from '../text/times.ts';
 import { visible } from '../text/visible.ts';
+import { Consumers } from './consumers.tsx';
 import { Happenings } from './happenings.tsx';
 import { Timeline } from './timeline.tsx';
 
@@ -41,6 +42,7 @@ export function KeyView({
       <ProblemBox problem={problem} />
       <Loading data={data} problem={problem} />
       {data !== null && <KeyDetails pipeline={pipeline.name} data={data} letters={waits} />}
+      {(snapshots.value ?? []).filter(({ history }) => history).length > 1 && <Consumers name={name} />}
       {data !== null && <Timeline pipeline={pipeline} data={data} />}
       {data !== null && (
         <Panel title="Failures and operator actions">

@@ -4,6 +4,7 @@ import { startReplay } from '../actions/replays.ts';
 import { get, pipelinePath } from '../api/client.ts';
 import { StateBadge } from '../components/badge.tsx';
 import { ChangeButton } from '../components/button.tsx';
+import { Outcome } from '../components/outcome.tsx';
 import { EmptyState, Panel } from '../components/panel.tsx';
 import { Payload } from '../components/payload.tsx';
 import { ProblemBox } from '../components/problem.tsx';
@@ -15,7 +16,7 @@ import { visible } from '../text/visible.ts';
 import { eventsOf, type KeyEvent } from './key-events.ts';
 
 /** Milliseconds between requests, each of which reads the key's rows from the outbox. */
-const POLL_INTERVAL = 5_000;
+export const POLL_INTERVAL = 5_000;
 /** The most dead letters that the API lists for a key. */
 const LISTED_LETTERS = 50;
 
@@ -77,7 +78,7 @@ export function Timeline({
                 {hasGroups && <th>Group</th>}
                 <th>State</th>
                 <th>Id</th>
-                <th class="wide">Payload</th>
+                <th class="wide">Details</th>
               </tr>
             </thead>
             <tbody>
@@ -99,6 +100,7 @@ export function Timeline({
                     <UntrustedText text={visible(event.id, 60)} />
                   </td>
                   <td class="wide">
+                    {event.isRecorded && <Outcome outcome={event} />}
                     {event.row !== undefined && <p class="dim">{MISSING[event.row]}</p>}
                     {event.type !== undefined && (
                       <Payload what={visible(event.id, 60)} load={() => payloadOf(name, key, event)} />

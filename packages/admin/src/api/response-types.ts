@@ -1,6 +1,6 @@
 import type { z } from '@hono/zod-openapi';
 import type { InstanceDetails, QUESTIONS } from '@strandline/pipeline';
-import type { keyEventsSchema } from './key-events.js';
+import type { keyEventsSchema, storySchema } from './key-events.js';
 import type { skipPlanSchema } from './keys.js';
 import type { discardedSchema, letterPlanSchema, retriedSchema, skippedSchema } from './letter-actions.js';
 import type { pipelineDetailsSchema } from './pipelines.js';
@@ -39,6 +39,7 @@ export type KeyWaitResponse = z.infer<typeof keyWaitSchema>;
 export type StuckKeysResponse = z.infer<typeof stuckKeysSchema>;
 export type QuestionLabels = typeof QUESTIONS;
 export type ErrorGroupsResponse = z.infer<typeof errorGroupsSchema>;
+export type StoryResponse = z.infer<typeof storySchema>;
 export type KeyEventsResponse = z.infer<typeof keyEventsSchema>;
 export type PayloadResponse = z.infer<typeof payloadSchema>;
 export type DeadLetterResponse = z.infer<typeof deadLetterSchema>;

@@ -1,6 +1,6 @@
 import { createRoute, z, type OpenAPIHono } from '@hono/zod-openapi';
 import type { Finding, Logger } from '@strandline/core';
-import { type Pipeline, shortKey } from '@strandline/pipeline';
+import { firstResolved, type Pipeline, shortKey } from '@strandline/pipeline';
 import type { Context } from 'hono';
 import { withDeadline } from '@strandline/core/timing';
 import { audited } from './audited.js';
@@ -115,6 +115,28 @@ export function addRead<
     const read = async (): Promise<unknown> =>
       run(pipeline, (await withFullKey(pipeline, defined(input))) as Input<Query> & Input<Params>);
     return withShortKeys(await withTimeout(timeout ?? READ_TIMEOUT, read()), input);
+  });
+}
+
+/** Registers a GET route about a key in all pipelines. Its path is relative to the API. */
+export function addReadOfAll<T extends z.ZodType, Query extends z.ZodRawShape>(
+  api: Api,
+  { pipelines }: ApiDependencies,
+  {
+    query,
+    run,
+    ...route
+  }: RouteBase<T> & {
+    readonly query: Query;
+    readonly run: (pipelines: readonly Pipeline[], input: Input<Query>) => Promise<DeepReadonly<z.infer<T>>>;
+  },
+): void {
+  const request = { query: z.object(query) };
+  add(api, createRoute({ ...common(route), path: route.path, method: 'get', request }), async (context) => {
+    const input = defined(validated(context, 'query'));
+    const read = async (): Promise<unknown> =>
+      run(pipelines, (await firstResolved(pipelines.map((one) => withFullKey(one, input)))) as Input<Query>);
+    return withShortKeys(await withTimeout(READ_TIMEOUT, read()), input);
   });
 }
 

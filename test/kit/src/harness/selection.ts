@@ -143,6 +143,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       'on mysql, with the config that init writes after the log is lost under load',
     ],
   },
+  "an event's story": {
+    file: 'integration/recovery/story',
+    tests: ['the story of a key on postgres keeps the trouble'],
+  },
+  'several consumers': {
+    file: 'integration/cli/several-pipelines',
+    tests: ['without --pipeline, commands cover'],
+  },
   'a rebuild': {
     file: 'integration/recovery/rebuild',
     tests: ['on postgres, a rebuild gives parked and pending events their effect once'],
