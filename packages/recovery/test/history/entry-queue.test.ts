@@ -37,8 +37,13 @@ test('a range has the entries that were pushed, while the queue grows and moves'
     const expected = pushed.slice(queue.first);
     for (let count = random.between(0, 150); count > 0; count -= 1) {
       const entry = anyEntry(random);
-      pushed.push(entry);
+      const outcome = {
+        handledAt: random.pick([0, random.between(1, 2 ** 31)]),
+        ignored: random.chance(0.5),
+      };
+      pushed.push({ ...entry, ...outcome });
       queue.push(entry);
+      queue.setOutcome(queue.end - 1, outcome.handledAt * 1_000, outcome.ignored);
     }
     const [from, to] = [random.between(0, 40), random.between(0, 200)];
     const ids = new Set(['', 'a', '😀']);

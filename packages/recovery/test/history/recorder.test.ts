@@ -10,7 +10,7 @@ function recorderOverNothing(): HistoryRecorder {
   };
   const done = () => Promise.resolve();
   const opened = {
-    owned: { spans: [], seen: () => undefined, noteUnsettled: () => undefined, saveSettled: done },
+    owned: { store: {}, spans: [], seen: () => undefined, noteUnsettled: () => undefined, saveSettled: done },
     writer: { write: done },
     notes: { all: { get: () => null } },
   };

@@ -1,0 +1,42 @@
+import { withNote, type EventStory } from '@strandline/core';
+import { scriptedEvent } from '@strandline/test-kit';
+import { expect, test } from 'vitest';
+import { EntryQueue } from '../../src/history/entry-queue.js';
+import { StoryNotes } from '../../src/history/story-notes.js';
+
+/** Over a store that never takes a write. */
+function notesInOutage(): { readonly notes: StoryNotes; readonly unsaved: EventStory[] } {
+  const context = { executor: { strands: {}, progress: { unsettledEntries: () => [] } } };
+  const owned = { stories: [] };
+  return {
+    notes: new StoryNotes(context as never, new EntryQueue(), owned as never, undefined),
+    unsaved: owned.stories,
+  };
+}
+
+test('the notes of an outage are bounded, also while every write fails', () => {
+  const { notes, unsaved } = notesInOutage();
+  const error = new Error('down');
+  const events = Array.from({ length: 15_000 }, (_, index) => scriptedEvent(0, index + 1, 'a'));
+  for (let round = 0; round < 3; round += 1) {
+    notes.failed(events, -1, error);
+    notes.take(0, 0, ['settled']);
+  }
+  expect(unsaved).toHaveLength(20_000);
+  expect(unsaved.filter(({ id }) => id === 'settled')).toEqual([
+    { id: 'settled', committedAt: null, outcome: null },
+  ]);
+});
+
+test('notes that are stored twice count each attempt once', () => {
+  const { notes, unsaved } = notesInOutage();
+  const event = scriptedEvent(0, 1, 'a');
+  for (const message of ['first', 'second']) notes.failed([event], -1, new Error(message));
+  notes.acted(event, 'retry');
+  notes.flush();
+  notes.failed([event], -1, new Error('third'));
+  notes.flush();
+  expect([...unsaved, ...unsaved].reduce<EventStory[]>(withNote, [])).toMatchObject([
+    { failure: { attempts: 3, error: { message: 'third' } }, actions: [{ action: 'retry' }] },
+  ]);
+});
