@@ -1539,6 +1539,12 @@ const environments: readonly Mutation[] = [
     becomes: 'ledger.get(SET_UP)?.wasEmpty !== true',
   },
   {
+    name: 'a follower whose origin starts first gets only the events in its history',
+    file: 'recovery/start-from/table-start.js',
+    line: "{ ...startFrom, at: 'earliest', fromTable: true }",
+    becomes: 'startFrom',
+  },
+  {
     name: 'a first start skips the rows since the set-up',
     file: 'recovery/first-start/rows-since-setup.js',
     line: 'join.rows - counts.pending - counts.preexisting',

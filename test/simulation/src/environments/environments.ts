@@ -10,6 +10,8 @@ function scenarioOf(seed: number): EnvironmentScenario {
     kind: random.weighted(WEIGHTS),
     seed: random.between(0, 999_999),
   }));
+  // It comes last, because the other steps know no pipeline with `startFrom`.
+  if (seed % 5 === 4) steps.push({ kind: 'beginWithFollower', seed });
   return { seed, log: random.pick(['slot', 'binlog']), steps };
 }
 

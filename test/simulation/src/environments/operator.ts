@@ -56,13 +56,14 @@ export async function setUp(service: Service, client: Client, flags: readonly st
     isNew: isNew === true,
     isConsumer: wasReset === true || answers.includes('--new-consumer'),
     isSnapshot: isSnapshot === true,
+    startFrom: options.startFrom,
   };
   const reader = {
     source,
     signal,
     log: site.loggerOf(process),
-    isBinding: true,
-    mayDraw: () => internals.checkFirstStart(signal),
+    isBinding: options.startFrom === undefined,
+    mayDraw: options.startFrom ? undefined : () => internals.checkFirstStart(signal),
   };
   await recordSetup(options.deadLetters ?? database.store('own'), service.name, database, found, reader);
   account.owedFrom = isSnapshot ? site.truncatedBelow : Math.min(account.owedFrom, site.rows.length);

@@ -39,6 +39,7 @@ export class Service {
   account = new Account();
   /** The names of the pipelines in its config. */
   config: readonly string[];
+  startFrom: PipelineOptions['startFrom'];
   /** While a start may ask: the answers that are true. */
   truth: RegExp | null = null;
   /** A start must ask. Until the answer, nothing is handled, and no offset that exists is changed. */
@@ -164,6 +165,7 @@ export class Service {
           return result;
         },
       })),
+      ...(this.startFrom && { startFrom: this.startFrom }),
       onGap: 'repair',
       log: site.loggerOf(process),
       handle: (event: OutboxEvent) => this.#handle(client, rowNumberOf(event)),

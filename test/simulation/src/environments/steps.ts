@@ -25,7 +25,7 @@ export const WEIGHTS = {
 
 /** The seed decides the step's environment and its details, so a schedule without other steps still takes it in the same way. */
 export interface Step {
-  readonly kind: keyof typeof WEIGHTS;
+  readonly kind: keyof typeof WEIGHTS | 'beginWithFollower';
   readonly seed: number;
 }
 
@@ -98,6 +98,32 @@ export class Steps {
     service.hasBookmark = true;
     await world.sleep(HOLD_APPLIES);
     site.write('held');
+  }
+
+  /** A new database gets a config in which one pipeline starts from the other. Either may be first, and the follower needs every row. */
+  async beginWithFollower(): Promise<void> {
+    const [world, random] = [this.#world, this.#random];
+    const site = new Site(world);
+    // All pipelines of a site have one slot name, which `startFrom` would refuse.
+    const { slot: _shared, ...names } = site.database.names;
+    site.database.names = { ...names, database: site.address };
+    const environment = this.#add(site);
+    const [origin, follower] = [this.#serve(environment, 'orders'), this.#serve(environment, 'search')];
+    origin.config = follower.config = [origin.name, follower.name];
+    for (let row = random.pick([0, 0, 3, 20]); row > 0; row -= 1) site.write('a');
+    const at = site.rows.length === 0 && random.chance(0.5) ? { bookmark: 'launch' } : 'earliest';
+    follower.startFrom = { pipeline: origin.name, at, fromTable: at === 'earliest' && random.chance(0.5) };
+    this.#crash();
+    for (const service of random.chance(0.5) ? [origin, follower] : [follower, origin])
+      await succeed(service, (client) => setUp(service, client));
+    follower.account.barredBelow = follower.account.owedFrom = 0;
+    if (random.chance(0.7)) await this.#work(environment, 50);
+    this.#crash();
+    const deploys = [origin, follower].map(async (service) => {
+      await world.sleep(random.between(0, random.pick([0, 100, 1_500])));
+      service.deploy(2);
+    });
+    await Promise.all([this.#work(environment, 300), ...deploys]);
   }
 
   /** Two servers have one identity. The set-up may have run in their image. */
