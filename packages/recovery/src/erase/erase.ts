@@ -16,6 +16,7 @@ import { findReaders } from './readers.js';
 import { rebuild, withUnknownKeys } from './rebuilds.js';
 import { findRemains } from './remains.js';
 import { remainder, type EraseReport, type Remainder } from './report.js';
+import { StoredKeys } from './stored-keys.js';
 import { sharedErasureMarksOf } from './traces.js';
 
 /*
@@ -29,7 +30,7 @@ import { sharedErasureMarksOf } from './traces.js';
  *    plan, and check that it still holds. Nothing has changed.
  * 2. Note the keys, with all that the later steps destroy and a second attempt needs: the ids, the rows' large objects,
  *    and the keys to rebuild.
- * 3. Store the marks. From now on, neither a new session nor a replay delivers the events.
+ * 3. Store the marks, which deletes the events' stories. From now on, neither a new session nor a replay delivers the events.
  * 4. Check again. An offset may have been moved back since step 1, and its new owner may have looked for marks before
  *    step 3.
  * 5. Delete the stored payloads and the dead letters. The erasing pipeline comes last, because a second attempt lists
@@ -189,6 +190,9 @@ async function remove(context: EraseContext, listing: Listing, parts: readonly P
   }
   const left = new Set(rows.filter((id) => existing.has(id)));
   for (const part of parts) await removeFromHistory(context, part, left);
+  // The story of another event may quote a key in its error, long after its dead letter is gone.
+  const keys = new StoredKeys(listing.keys.keys(), []);
+  for (const { reader } of parts) await store.removeQuotes?.(reader.pipeline, (text) => keys.isIn(text));
   for (const reader of listing.readers.filter(({ hasSameKeys }) => hasSameKeys))
     await removeFromLists(context, reader, listing.keys);
   return { parts, left };

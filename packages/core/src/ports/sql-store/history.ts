@@ -290,7 +290,9 @@ export interface HistoryStore {
    * when that event is marked as erased.
    */
   addStories?(pipeline: string, notes: readonly EventStory[]): Promise<void>;
-  /** Without this method and the one before, `history` shows no times of delivery, no ignored events and no past failures. */
+  /** Replaces the error messages in stories that quote an erased key, from any process. A store with `addStories` needs it. */
+  removeQuotes?(pipeline: string, isQuoted: (message: string) => boolean): Promise<void>;
+  /** Without this method and `addStories`, `history` shows no times of delivery, no ignored events and no past failures. */
   outcomes?(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedOutcomes>>;
   /** Deletes remembered ids, once their rows are gone. */
   forget(fence: HistoryFence, ids: readonly string[]): Promise<'stored' | 'fenced'>;

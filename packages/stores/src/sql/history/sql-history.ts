@@ -37,7 +37,14 @@ import { OWNERS, VERSIONS } from './schema.js';
 import { Scope } from './scope.js';
 import { nextSegment } from './segments.js';
 import { readState, saveSpan } from './spans.js';
-import { addStories, eraseStories, outcomesOf, sweepStories } from './story-rows.js';
+import {
+  addStories,
+  eraseStories,
+  idsQuoting,
+  outcomesOf,
+  removeMessages,
+  sweepStories,
+} from './story-rows.js';
 
 /** The history tables. Each change is one transaction that first locks the owner's row; reads are single statements. */
 export class SqlHistory implements HistoryStore {
@@ -261,6 +268,11 @@ export class SqlHistory implements HistoryStore {
 
   addStories(pipeline: string, notes: readonly EventStory[]): Promise<void> {
     return this.#rewrite(pipeline, notes, addStories);
+  }
+
+  async removeQuotes(pipeline: string, isQuoted: (message: string) => boolean): Promise<void> {
+    const scope = await this.#scope(pipeline);
+    if (scope !== null) await this.#rewrite(pipeline, await idsQuoting(scope, isQuoted), removeMessages);
   }
 
   async outcomes(pipeline: string, ids: readonly string[]): Promise<ReadonlyMap<string, RecordedOutcomes>> {

@@ -4,6 +4,7 @@ import {
   type ErasureMark,
   type EventStory,
   type RecordedOutcomes,
+  type StoryFailure,
 } from '@strandline/core';
 import type { Row } from '../database/dialect.js';
 import { marks } from '../database/insert.js';
@@ -75,6 +76,34 @@ export async function sweepStories(scope: Scope, after: string | null): Promise<
     [],
   );
   return rows[ID_CHUNK - 1]?.id ?? null;
+}
+
+/** The ids whose stories have such an error. It reads all rows, and takes no lock. */
+export async function idsQuoting(scope: Scope, isQuoted: (message: string) => boolean): Promise<string[]> {
+  const found: string[] = [];
+  const quotes = ({ failure, letter }: EventStory): boolean =>
+    [failure, letter?.failure].some((one) => one !== undefined && isQuoted(one.error.message));
+  for (let after: string | undefined; ;) {
+    const rows = await pageAfter(scope, after ?? null, ID_CHUNK);
+    found.push(...rows.flatMap(({ id, stories }) => (stories.some(quotes) ? id : [])));
+    after = rows[ID_CHUNK - 1]?.id;
+    if (after === undefined) return found;
+  }
+}
+
+export async function removeMessages(scope: Scope, ids: readonly string[]): Promise<void> {
+  const without = (failure: StoryFailure | undefined): StoryFailure | undefined =>
+    failure && { ...failure, error: { ...failure.error, message: '(removed by erase)' } };
+  const stored = await rowsOfIds(scope, ids);
+  const cleaned = stored.map((row) => ({
+    ...row,
+    stories: row.stories.map(({ failure, letter, ...story }) => ({
+      ...story,
+      failure: without(failure),
+      letter: letter && { ...letter, failure: without(letter.failure) },
+    })),
+  }));
+  await replace(scope, stored, cleaned);
 }
 
 export async function outcomesOf(
