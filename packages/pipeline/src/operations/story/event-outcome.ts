@@ -23,6 +23,9 @@ export const EVENT_STATES = [
   'erased',
 ] as const;
 
+/** Milliseconds by which the times of two deliveries can be wrong together. */
+const IMPRECISION = 4_000;
+
 /** What has held an event up. Times are ISO 8601 UTC. */
 export interface EventTrouble {
   /** The handler calls for it, including one that has succeeded. */
@@ -110,6 +113,21 @@ export function outcomeOf(facts: EventFacts): EventOutcome {
     ...(erased === true && { wasDelivered: true }),
     ...(trouble && { trouble }),
   };
+}
+
+/**
+ * Takes the events of one key, oldest first. Their times are only right to a few seconds, so an event could seem to have overtaken
+ * its predecessor. It then gets that one's time. A larger step back is real: a skipped event was retried.
+ */
+export function inOrder<Item extends { readonly outcome: EventOutcome }>(items: readonly Item[]): Item[] {
+  let before = 0;
+  return items.map((item) => {
+    const { outcome } = item;
+    if (outcome.deliveredAt === undefined) return item;
+    const time = Date.parse(outcome.deliveredAt);
+    if (time >= before || before - time > IMPRECISION) before = time;
+    return { ...item, outcome: { ...outcome, deliveredAt: timeText(before) } };
+  });
 }
 
 /** Undefined if the handler has had the event, and has returned. */

@@ -22,7 +22,7 @@ import {
 import { entryOfStored, erasedDeliveries, isLogSpan } from '@strandline/recovery';
 import { inspect } from '../locate.js';
 import type { MissingContent, RecordedContent } from '../recorded-content.js';
-import { commitTimeOf, outcomeOf, type EventOutcome, type Letter } from './event-outcome.js';
+import { commitTimeOf, inOrder, outcomeOf, type EventOutcome, type Letter } from './event-outcome.js';
 
 export interface EventDescription {
   readonly id: string;
@@ -107,7 +107,10 @@ export class KeyReader {
         if (entry !== undefined) unknown.delete(other);
       }
       for (const [key, entries] of Map.groupBy(own.keys(), (entry) => entry.key))
-        for (const record of await this.#read(name, key, entries, { describe: false, isWhole: false }))
+        for (const record of await this.#read(name, key, entries.reverse(), {
+          describe: false,
+          isWhole: false,
+        }))
           found.set(own.get(record.entry) ?? record.entry, record);
     }
     for (const entry of await this.#beyondHistory([...unknown])) found.set(entry, 'unread');
@@ -141,6 +144,7 @@ export class KeyReader {
   /**
    * Reads in the order in which an event moves: from pending to the dead-letter table, and from there to a mark or a story.
    *
+   * @param recorded newest first, as the result
    * @param isWhole these are all the entries of the key. Dead letters that have outlived their entries are then added, as the oldest.
    */
   async #read(
@@ -179,7 +183,7 @@ export class KeyReader {
     const unknown = describe ? entries.filter((entry) => !described.has(entry)) : [];
     for await (const [entry, event] of this.#content.of(name, unknown))
       described.set(entry, this.#describe(event));
-    return entries.filter(isKept).map((entry) => ({
+    const records = entries.filter(isKept).map((entry) => ({
       entry,
       event: {
         id: entry.id,
@@ -199,6 +203,7 @@ export class KeyReader {
         recorded: outcomes?.get(entry.id),
       }),
     }));
+    return inOrder(records.reverse()).reverse();
   }
 
   async #beyondHistory(entries: readonly HistoryEntry[]): Promise<readonly HistoryEntry[]> {
