@@ -39,7 +39,7 @@ test('a line for a terminal has the error with its cause and remedy, and no text
   expect(readable(`${JSON.stringify(entry)}\n`).split('\n')).toEqual([
     expect.stringMatching(/^\[[\d:]{8}\] ERROR: mail: parked\\\w+INFO \{"key":"a\\u001b\[2J\\nb"\}$/),
     '    Error E_MAIL: no\\u001b[2J',
-    '    INFO: down',
+    '    INFO',
     '        at handle (a.ts:1:1)',
     '    caused by: TypeError: down',
     '        at send (b.ts:2:2)',

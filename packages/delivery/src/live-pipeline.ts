@@ -105,8 +105,10 @@ export class LivePipeline {
     this.deadLetters = deadLetters
       ? new DeadLetterOperations(context, deadLetters, parking.limits, config.groups)
       : null;
-    this.control = new ControlOperations(context, (replay, isAbandoned) =>
-      recovery.release(config, replay, isAbandoned),
+    this.control = new ControlOperations(
+      context,
+      (replay, isAbandoned) => recovery.release(config, replay, isAbandoned),
+      this.deadLetters,
     );
     this.#keys = new KeyOperations(context, this.deadLetters);
     this.#retryAll = new RetryAll(context, this.deadLetters);

@@ -72,7 +72,7 @@ test('without --pipeline, commands cover the consumers of one outbox', { timeout
     ],
   });
   expect(await ok('history --key ann')).toMatch(
-    /-shop +\S+-mails +POSITION\n.* 1 +delivered \S+Z +delivered .*\n.* 2 +delivered \S+ +parked .*\n.* 3 +delivered \S+ +parked [^]*event 2 in \S+-mails: parked, 1 attempt\n.*failed with PermanentError.*fails\n[^]*-mails: key ann \(parked\)/,
+    /-shop +\S+-mails\n.* 1 +delivered \S+Z +delivered .*\n.* 2 +delivered \S+ +parked\n.* 3 +delivered \S+ +parked\n[^]*event 2 in \S+-mails: parked, 1 attempt\n.*failed with PermanentError.*fails\n[^]*-mails: key ann \(parked\)/,
   );
   expect(await json('history --key bob')).toMatchObject({
     events: [{ id: '4', consumers: [shop, mails].map((pipeline) => ({ pipeline, state: 'delivered' })) }],

@@ -109,7 +109,7 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
         {
           name: PIPELINE,
           delivered: ['1', '3'],
-          mayHaveDelivered: [],
+          mayHaveDelivered: ['4'],
           rebuild: { keys: [ANN, AMY], state: rebuilt },
         },
       ];
@@ -213,9 +213,10 @@ describe.each(databaseKinds)('on %s, erasing a person', { timeout: 120_000 }, (k
       },
     });
     await pipeline.start();
-    shop.failing = ['2', '3'];
+    // The event 2 is never attempted, so the plan says that it has not reached the destination.
+    shop.failing = ['1', '3'];
     await shop.insert({ 1: ANN, 2: ANN, 3: BOB });
-    await untilParked(pipeline, 2);
+    await untilParked(pipeline, 3);
     const changes = [
       () => shop.db.run("update outbox set k = 'other' where id = 1"),
       async () => {

@@ -166,6 +166,24 @@ describe.each(databaseKinds)('the story of a key on %s', (kind) => {
     await waitUntil('it has expired too', async () => (await storedStories(stage)) === 0);
   });
 
+  test('has the hold of a key whose events are dead letters, and tells an erasure what a failed call may have sent', async () => {
+    await using stage = await HistoryStage.create(kind);
+    const pipeline = await stage.start({
+      handle: ({ key }) => {
+        if (key === 'refused') throw new PermanentError('no');
+      },
+    });
+    await stage.insert('refused', 'refused');
+    await until(pipeline, 'refused', 'parked parked');
+    await pipeline.control.hold('refused');
+    await pipeline.control.release('refused');
+    const [first] = await until(pipeline, 'refused', 'parked parked');
+    expect(first?.trouble?.actions).toMatchObject([{ action: 'hold' }, { action: 'release' }]);
+    expect((await pipeline.erase({ key: 'refused', dryRun: true })).pipelines).toMatchObject([
+      { delivered: [], mayHaveDelivered: [first?.id] },
+    ]);
+  });
+
   test('has each event once, with the outcome in every pipeline', async () => {
     await using stage = await typedStage(kind);
     const define = (name: string, key?: string) => ({

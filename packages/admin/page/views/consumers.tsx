@@ -46,9 +46,12 @@ export function Consumers({ name: key }: { readonly name: string }): JSX.Element
               </tr>
             </thead>
             <tbody>
-              {data.events.map(({ id, position, committedAt, type, consumers }) => (
+              {data.events.map(({ id, position, committedAt, fromTable, type, consumers }) => (
                 <tr key={`${position} ${id}`}>
-                  <td data-label="Committed">{clock(committedAt)}</td>
+                  <td data-label="Committed">
+                    {fromTable && 'before '}
+                    {clock(committedAt)}
+                  </td>
                   <td data-label="Type">
                     <UntrustedText text={type === undefined ? 'unknown' : (type ?? '–')} />
                   </td>

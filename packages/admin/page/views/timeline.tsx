@@ -84,7 +84,10 @@ export function Timeline({
             <tbody>
               {events.map((event) => (
                 <tr key={`${event.position} ${event.id}`}>
-                  <td data-label="Committed">{clock(event.committedAt)}</td>
+                  <td data-label="Committed">
+                    {event.fromTable && 'before '}
+                    {clock(event.committedAt)}
+                  </td>
                   <td data-label="Type">
                     <UntrustedText text={event.type === undefined ? 'unknown' : (event.type ?? '–')} />
                   </td>

@@ -17,6 +17,7 @@ const description = {
   id: z.string(),
   position: z.string(),
   committedAt: z.string(),
+  fromTable: z.literal(true).optional().describe('The row was read from the table, and committedAt is when'),
   transaction: z.string(),
   type: z.string().nullable().optional(),
   group: z.string().optional(),

@@ -109,7 +109,9 @@ export class CommandRunner {
       return;
     }
     const selected = calls.flat();
-    if (this.changesSomething) for (const line of actingOn(selected)) notify(streams.stderr, line);
+    if (this.changesSomething)
+      for (const line of actingOn(options.pipeline === undefined ? config.pipelines : selected))
+        notify(streams.stderr, line);
 
     const isOneOfSeveral = calls.length > 1;
     const format = spec.format ?? (options.json === true ? 'json' : 'text');

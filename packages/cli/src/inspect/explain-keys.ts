@@ -5,6 +5,9 @@ import { query, valueOf } from './query.js';
 /** Milliseconds. The answers only add to a command's result, which must not wait long for a store that it does not need. */
 const TIMEOUT = 2_000;
 
+/** Begins the text for a key that has no waiting event on record, in a pipeline that would keep one waiting. */
+export const UNRECORDED = 'Events that wait may not be recorded yet';
+
 /**
  * The three answers for each of the keys that is waiting, as text.
  *
@@ -30,9 +33,7 @@ export function explainKeys(pipeline: Pipeline): ExplainKeys {
       const wait = explainer.of(key, arePending === true ? 'pending' : undefined);
       if (wait !== null) return waitText({ key, ...wait });
       const newer = arePending === 'maybe' ? explainer.of(key, 'pending') : null;
-      return newer === null
-        ? ''
-        : `Events that wait may not be recorded yet. If it has any:\n${waitText({ key, ...newer })}`;
+      return newer === null ? '' : `${UNRECORDED}. If it has any:\n${waitText({ key, ...newer })}`;
     });
     return texts.join('');
   };

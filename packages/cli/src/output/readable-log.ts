@@ -22,7 +22,11 @@ export function readable(text: string): string {
   if (!text.startsWith('{"level":')) return text;
   try {
     const entry = JSON.parse(text) as Record<string, unknown>;
-    const lines = BLOCKS.flatMap((name) => (name in entry ? printableLines(blockOf(entry[name])) : []));
+    const blocks = BLOCKS.flatMap((name) => (name in entry ? blockOf(entry[name]) : []));
+    // The message of one of our errors ends with its remedy.
+    const lines = blocks
+      .filter((block, index) => index === 0 || !blocks[0]?.includes(block))
+      .flatMap(printableLines);
     return `${pretty(entry).trimEnd()}\n${lines.map((line) => `    ${line}\n`).join('')}`;
   } catch {
     // A handler can log any fields, and a line is better ugly than lost.
@@ -30,15 +34,17 @@ export function readable(text: string): string {
   }
 }
 
-/** The message has the causes, and the remedy of our own errors. The stack of a repeated error is empty. */
+/** pino appends the causes to the message, and also lists them in the stack. The stack of a repeated error is empty. */
 function blockOf(value: unknown): string {
   const { type, code, message, stack, aggregateErrors, errors } = (value ?? {}) as Record<string, unknown>;
   if (typeof message !== 'string') return textOf(value);
   const name = [type, code].filter((part) => part !== undefined).map(textOf);
   const frames = typeof stack === 'string' ? (stack.match(/^(?: +at |caused by: \S).*/gm) ?? []) : [];
+  const cause = /^caused by: [^:\n]*: (.+)/m.exec(textOf(stack ?? ''))?.[1];
+  const end = cause === undefined ? -1 : message.lastIndexOf(`: ${cause}`);
   const members = [aggregateErrors ?? errors ?? []].flat().map(blockOf);
   return [
-    `${name.join(' ') || 'Error'}: ${message}`,
+    `${name.join(' ') || 'Error'}: ${end > 0 ? message.slice(0, end) : message}`,
     ...frames.filter((line) => !INTERNAL.test(line)),
     ...members,
   ].join('\n');

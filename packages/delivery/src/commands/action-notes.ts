@@ -14,9 +14,9 @@ export async function noteAction(
   { history, log }: OperationsContext,
   name: string,
   ids: readonly string[],
-  action: StoryAction,
+  ...actions: readonly StoryAction[]
 ): Promise<void> {
-  const notes = ids.slice(0, NOTED_EVENTS).map((id) => ({ id, committedAt: null, actions: [action] }));
+  const notes = ids.slice(0, NOTED_EVENTS).map((id) => ({ id, committedAt: null, actions }));
   await history?.addStories?.(name, notes).catch((error: unknown) => {
     log.warn({ err: errorFields(error) }, 'the command has taken effect, but the history will not show it');
   });

@@ -13,6 +13,7 @@ import {
 import { PipelineError, problemOf } from '../support/errors.js';
 import { isSameKey } from '../support/short-key.js';
 import { requireSession, type OperationsContext } from './context.js';
+import type { DeadLetterOperations } from './dead-letters.js';
 import { checkKey, commandOf, withHeld, withoutHeld, type CommandOptions } from './control-limits.js';
 import { planChanged, refusal } from './plans/plan.js';
 import { processOf, replayEnded } from './running-replay.js';
@@ -92,9 +93,15 @@ type ReleaseReplay = (replay: string, isAbandoned: (wasPinned: boolean) => boole
 
 export class ControlOperations implements ControlClient {
   readonly #context: OperationsContext;
+  readonly #deadLetters: Pick<DeadLetterOperations, 'aroundRelease'> | null | undefined;
   readonly #releaseReplay: ReleaseReplay;
 
-  constructor(context: OperationsContext, releaseReplay: ReleaseReplay) {
+  constructor(
+    context: OperationsContext,
+    releaseReplay: ReleaseReplay,
+    deadLetters?: Pick<DeadLetterOperations, 'aroundRelease'> | null,
+  ) {
+    this.#deadLetters = deadLetters;
     this.#context = context;
     this.#releaseReplay = releaseReplay;
   }
@@ -162,6 +169,11 @@ export class ControlOperations implements ControlClient {
     { since }: Expected = {},
   ): Promise<CommandResult & { readonly was: HeldKey | null }> {
     await this.#context.identity.check();
+    const release = (): ReturnType<ControlClient['release']> => this.#release(key, since);
+    return this.#deadLetters?.aroundRelease(key, release) ?? release();
+  }
+
+  async #release(key: string, since: string | undefined): ReturnType<ControlClient['release']> {
     await this.#stopReplay(key, since);
     let was: HeldKey | null = null;
     const edit: Edit = (read) => {

@@ -12,6 +12,7 @@ import {
   type DeadLetterOverview,
   type DeadLetterStoreClient,
   type Finding,
+  type HeldKey,
   type MigrationReport,
   type OutboxEvent,
   type WaitingKey,
@@ -239,6 +240,37 @@ export class DeadLetterOperations implements DeadLetterClient {
     return (await this.#store.migrate?.({ apply })) ?? null;
   }
 
+  /**
+   * Runs the release of a hold, and notes that hold for the key's first dead letter. The owner does so for an event in its memory, but a key
+   * that is held for long overflows.
+   */
+  async aroundRelease<Result extends { readonly was: HeldKey | null }>(
+    key: string,
+    release: () => Promise<Result>,
+  ): Promise<Result> {
+    const firsts =
+      this.#context.history &&
+      this.#each(async (client, name) => {
+        const [waiting] = (await client.overview?.waitingKeys?.(name, [key], 1)) ?? [];
+        return waiting?.first === undefined ? [] : [{ name, id: waiting.first.id }];
+      });
+    // The release works without the dead-letter table.
+    const heads = (await firsts?.catch(() => []))?.flat() ?? [];
+    const at = Date.now();
+    const result = await release();
+    const { was } = result;
+    for (const { name, id } of heads)
+      if (was !== null)
+        await noteAction(
+          this.#context,
+          name,
+          [id],
+          { at: Date.parse(was.at), action: 'hold' },
+          { at, action: 'release' },
+        );
+    return result;
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
     await this.#client?.close();
@@ -255,7 +287,10 @@ export class DeadLetterOperations implements DeadLetterClient {
     const at = Date.now();
     const released = await client.retry(name, filter);
     const isReleased = new Set(released);
-    const ids = (heads ?? []).flatMap(({ key, first }) => (first && isReleased.has(key) ? first.id : []));
+    // A key that has only overflowed was on its way already.
+    const ids = (heads ?? []).flatMap(({ key, first, releaseAt }) =>
+      first && isReleased.has(key) && !(Date.parse(releaseAt ?? '') <= at) ? first.id : [],
+    );
     await noteAction(this.#context, name, ids, { at, action: 'retry' });
     return released;
   }

@@ -152,6 +152,7 @@ export class BatchOutcomes {
     const { counters, gate, log } = this.#context;
     const error = withoutEventText(thrown, ctx.events);
     counters.retries += 1;
+    this.#context.stories?.failedTogether(ctx.events, error);
     ctx.watched?.end('narrowed', error);
     log[isSearch || gate.isPaused ? 'debug' : 'warn'](
       { events: ctx.events.length, keys, err: errorFields(error) },

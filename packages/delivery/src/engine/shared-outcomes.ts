@@ -44,6 +44,7 @@ export class SharedOutcomes {
     }
     const error = withoutEventText(value, ctx.events);
     if (threw) gate.sharedFailed(ctx, error);
+    if (threw) this.#context.stories?.failedTogether(ctx.events, error);
     for (const strand of strands) {
       if (threw) strand.isolate(0, strand.inFlight);
       executor.putBack(strand);

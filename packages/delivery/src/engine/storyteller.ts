@@ -6,6 +6,8 @@ export interface Storyteller {
   ignored(event: OutboxEvent): void;
   /** @param entry the first event's `recordedAs` */
   failed(events: readonly OutboxEvent[], entry: number, error: unknown): void;
+  /** A call with several keys has failed, and it is not known for which of its events. */
+  failedTogether(events: readonly OutboxEvent[], error: unknown): void;
   halted(event: OutboxEvent, error: unknown): void;
   /** @param at Unix milliseconds; by default now */
   acted(event: OutboxEvent, action: StoryAction['action'], at?: number): void;

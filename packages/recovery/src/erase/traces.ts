@@ -59,7 +59,11 @@ interface ListedId {
   readonly isTaken: boolean;
 }
 
-type Letter = HistoryEntry & { readonly letter: string; readonly state: DeadLetterState };
+type Letter = HistoryEntry & {
+  readonly letter: string;
+  readonly state: DeadLetterState;
+  readonly hasFailed: boolean;
+};
 type Entry = RecordedEntry & { readonly id: string };
 type PipelineRecord = EventTrace | Entry | Letter;
 
@@ -92,7 +96,13 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
   };
   for (const one of found) {
     const { id, ownId, row, chosen, earlier } = one;
-    const wasDelivered = discarded.has(id) ? false : deliveryOf(one, handled?.get(id));
+    const outcomes = handled?.get(id);
+    // A webhook's receiver has had the payload, whatever it answered.
+    const hasFailed =
+      chosen.some((record) => isLetter(record) && record.hasFailed) ||
+      (chosen.length > 0 && outcomes?.stories.some(({ failure }) => failure !== undefined) === true);
+    const delivery = discarded.has(id) ? false : deliveryOf(one, outcomes);
+    const wasDelivered = delivery === false && hasFailed ? null : delivery;
     if (wasDelivered !== false) traces[wasDelivered ? 'delivered' : 'mayHaveDelivered'].push(ownId);
     const marks = erasureMarksOf(id, chosen, row, reader, listing);
     traces.marks.push(...marks.map((mark) => (wasDelivered === true ? { ...mark, wasDelivered } : mark)));
@@ -133,7 +143,12 @@ async function chooseRecords(context: EraseContext, reader: Reader, listing: Lis
   const stored: Letter[] = [];
   for await (const [letter, key] of lettersOf(context, pipeline, [...listing.keys.keys()]))
     if (ownIds.has(letter.event.id))
-      stored.push({ ...entryOfLetter(letter, key), letter: letter.id, state: letter.state });
+      stored.push({
+        ...entryOfLetter(letter, key),
+        letter: letter.id,
+        state: letter.state,
+        hasFailed: letter.failure !== null && letter.reason !== 'undeliverable',
+      });
   const [lettersById, listedById] = [byId(stored), byId(listing.records)];
   return [...ownIds].map(([id, ownId]) => {
     const [row, records = [], earlier = []] = [listing.rows.get(ownId), listedById.get(ownId), marks.get(id)];

@@ -52,6 +52,8 @@ export class StoryNotes implements Storyteller {
   readonly #ignored = new WeakSet<OutboxEvent>();
   /** The events that have a note, and so need another with their outcome. */
   readonly #noted = new WeakSet<OutboxEvent>();
+  /** The failures of whole batches that are in no note yet. Null until there is one. */
+  #together: WeakMap<OutboxEvent, StoryFailure> | null = null;
 
   constructor(context: SessionContext, queue: EntryQueue, owned: OwnedHistory, rebuilt: Rebuilt | undefined) {
     this.#context = context;
@@ -84,6 +86,16 @@ export class StoryNotes implements Storyteller {
     const error = shortError(thrown);
     this.failedEnd = Math.max(this.failedEnd, entry + 1);
     for (const event of events) this.#fail(event, { attempts: 1, error });
+  }
+
+  /** One bad event fails the batch of a thousand others, which then succeed. They get no story unless that has taken a while. */
+  failedTogether(events: readonly OutboxEvent[], thrown: unknown): void {
+    const [together, error, lastAt] = [(this.#together ??= new WeakMap()), shortError(thrown), Date.now()];
+    for (const event of events) {
+      const { firstAt = lastAt, attempts = 0 } = together.get(event) ?? {};
+      together.set(event, { firstAt, lastAt, attempts: attempts + 1, error });
+      this.#noteIfLate(event, lastAt);
+    }
   }
 
   halted(event: OutboxEvent, thrown: unknown): void {
@@ -131,6 +143,7 @@ export class StoryNotes implements Storyteller {
   readonly #handled = (event: OutboxEvent, entry: number): void => {
     const at = Date.now();
     const how = this.#ignored.delete(event) ? this.#whyNotCalled(event) : 'delivered';
+    this.#noteIfLate(event, at);
     const hasNote = this.#noted.has(event);
     // When the rebuild delivered it is unknown.
     if (entry >= this.#queue.first) this.#queue.setOutcome(entry, how === null ? 0 : at, how === 'ignored');
@@ -148,14 +161,24 @@ export class StoryNotes implements Storyteller {
     return this.#context.config.filter?.hasAccepted(event) === false ? 'filtered' : 'ignored';
   }
 
-  #fail(event: OutboxEvent, what: Omit<StoryFailure, 'firstAt' | 'lastAt'>): void {
-    // A note whose last failure is no later than the stored one counts as a repetition.
-    const lastAt = Math.max(Date.now(), this.#takenAt + 1);
-    const before = this.#notes.get(event.id)?.failure;
-    const attempts = (before?.attempts ?? 0) + what.attempts;
-    const failure = { ...what, firstAt: before?.firstAt ?? Date.now(), lastAt, attempts };
+  #noteIfLate(event: OutboxEvent, now: number): void {
+    const failure = this.#together?.get(event);
+    if (failure !== undefined && (now - failure.firstAt > SOON || this.#noted.has(event)))
+      this.#fail(event, { error: failure.error, attempts: 0 }, failure.lastAt);
+  }
+
+  /** A note whose last failure is no later than the stored one counts as a repetition, so by default `lastAt` follows the last `flush`. */
+  #fail(
+    event: OutboxEvent,
+    what: Omit<StoryFailure, 'firstAt' | 'lastAt'>,
+    lastAt = Math.max(Date.now(), this.#takenAt + 1),
+  ): void {
+    const [before, together] = [this.#notes.get(event.id)?.failure, this.#together?.get(event)];
+    const attempts = (before?.attempts ?? 0) + (together?.attempts ?? 0) + what.attempts;
+    const failure = { ...what, firstAt: (before ?? together)?.firstAt ?? Date.now(), lastAt, attempts };
     const note = this.#add(event, {}, MAX_NOTES);
     if (note !== undefined) this.#notes.set(event.id, { ...note, failure });
+    this.#together?.delete(event);
   }
 
   /** Undefined if there is no room. */

@@ -1,6 +1,6 @@
 import { withNote, type EventStory } from '@strandline/core';
 import { scriptedEvent } from '@strandline/test-kit';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { EntryQueue } from '../../src/history/entry-queue.js';
 import { StoryNotes } from '../../src/history/story-notes.js';
 
@@ -38,5 +38,21 @@ test('notes that are stored twice count each attempt once', () => {
   notes.flush();
   expect([...unsaved, ...unsaved].reduce<EventStory[]>(withNote, [])).toMatchObject([
     { failure: { attempts: 3, error: { message: 'third' } }, actions: [{ action: 'retry' }] },
+  ]);
+});
+
+test('an event in failed batches gets a story only once they have held it up', () => {
+  vi.useFakeTimers({ now: 1_000 });
+  onTestFinished(() => void vi.useRealTimers());
+  const { notes, unsaved } = notesInOutage();
+  const [quick, slow, bad] = [scriptedEvent(0, 1, 'a'), scriptedEvent(0, 2, 'b'), scriptedEvent(0, 3, 'c')];
+  notes.failedTogether([quick, slow, bad], new Error('batch'));
+  notes.failed([bad], -1, new Error('alone'));
+  vi.setSystemTime(5_000);
+  notes.failedTogether([slow], new Error('again'));
+  notes.flush();
+  expect(unsaved).toMatchObject([
+    { id: bad.id, failure: { attempts: 2, firstAt: 1_000, error: { message: 'alone' } } },
+    { id: slow.id, failure: { attempts: 2, firstAt: 1_000, lastAt: 5_000, error: { message: 'again' } } },
   ]);
 });

@@ -9,10 +9,10 @@ import {
 import { Option, type Command } from 'commander';
 import { parseLimit, withJson, withPipeline, type PipelineFlags } from '../../command-kit/options.js';
 import type { CommandContext, CommandRunner, Selection } from '../../command-kit/runner.js';
-import { explainKeys } from '../../inspect/explain-keys.js';
+import { explainKeys, UNRECORDED } from '../../inspect/explain-keys.js';
 import { describeError } from '../../output/print-error.js';
 import { written } from '../../output/streams.js';
-import { amount, table, json } from '../../output/text.js';
+import { amount, commandHint, table, json } from '../../output/text.js';
 import { exitCodes, type ExitCode } from '../../process/exit-codes.js';
 import { requireCapability } from '../../config/capabilities.js';
 import { storyText } from './story-text.js';
@@ -39,9 +39,10 @@ Without --key, lists the ranges of the log that are recorded. It changes nothing
 
 An event is recorded a few seconds after it has failed, or after it or any later event has settled. "not recorded" means that
 it precedes that pipeline's history. Its type and group come from its dead letter, the history's payloads or its outbox row.
-If that row is deleted, changed or unreadable, the list says so.
+If that row is deleted, changed or unreadable, the list says so. A row that was read from the table, as in a repair, has
+committed before the time shown.
 
-With --json and several pipelines, each event has the list "consumers", as in GET /api/v1/history.
+--json adds each event's position. With several pipelines, each event has the list "consumers", as in GET /api/v1/history.
 
 Exit codes:
   0    success, even if the key has no events
@@ -119,18 +120,27 @@ async function waitsOf(
   { key, events, pipelines: read }: KeyStory,
   pipelines: readonly Pipeline[],
 ): Promise<string> {
-  const texts = pipelines
+  const explained = pipelines
     .filter(({ name }) => read.includes(name))
     .map(async (pipeline) => {
+      const { name } = pipeline;
       const isPending = events.some(({ consumers }) =>
         consumers.some(
-          (one) => one.pipeline === pipeline.name && (one.state === 'pending' || one.state === 'retrying'),
+          (one) => one.pipeline === name && (one.state === 'pending' || one.state === 'retrying'),
         ),
       );
-      const text = await explainKeys(pipeline)([key], isPending || 'maybe');
-      return text === '' ? '' : `\n${pipelines.length > 1 ? `${pipeline.name}: ` : ''}${text}`;
+      return { name, text: await explainKeys(pipeline)([key], isPending || 'maybe') };
     });
-  return (await Promise.all(texts)).join('');
+  const waits = (await Promise.all(explained)).filter(({ text }) => text !== '');
+  if (pipelines.length === 1) return waits.map(({ text }) => `\n${text}`).join('');
+  const { unsure = [], sure = [] } = Object.groupBy(waits, ({ text }) =>
+    text.startsWith(UNRECORDED) ? 'unsure' : 'sure',
+  );
+  const names = unsure.map(({ name }) => name).join(', ');
+  return (
+    sure.map(({ name, text }) => `\n${name}: ${text}`).join('') +
+    (names === '' ? '' : `\n${UNRECORDED} in ${names}. ${commandHint(undefined, 'status')} says why.\n`)
+  );
 }
 
 function coverageText(pipeline: string, { retention, payloads, ranges }: HistoryCoverage): string {

@@ -11,7 +11,7 @@ import { amount, printable, table, visible } from '../../output/text.js';
 const STORED: Readonly<Record<DeadLetterReason, string>> = {
   failed: 'stored as a dead letter',
   behind: 'parked behind an earlier event of its key',
-  overflow: 'moved to the dead-letter table, because its key had fallen behind',
+  overflow: 'moved to the dead-letter table, while its key waited',
   crash: 'stored as a dead letter, because it crashed the process',
   operator: 'stored as a dead letter',
   undeliverable: 'stored as a dead letter, because its row could not be mapped',
@@ -30,7 +30,7 @@ const ACTIONS = {
 export function storyText({ key, pipelines, events, more }: KeyStory): string {
   const hasGroups = events.some(({ group }) => group !== undefined);
   const rows = events.map((event) => [
-    secondOf(event.committedAt),
+    `${event.fromTable === true ? 'before ' : ''}${secondOf(event.committedAt)}`,
     event.id,
     event.row === undefined ? (event.type ?? '') : `(row ${event.row})`,
     ...(hasGroups ? [event.group ?? ''] : []),
@@ -40,9 +40,8 @@ export function storyText({ key, pipelines, events, more }: KeyStory): string {
         event.consumers.find(({ pipeline }) => pipeline === name),
       ),
     ),
-    event.position,
   ]);
-  const head = ['COMMITTED AT', 'ID', 'TYPE', ...(hasGroups ? ['GROUP'] : []), ...pipelines, 'POSITION'];
+  const head = ['COMMITTED AT', 'ID', 'TYPE', ...(hasGroups ? ['GROUP'] : []), ...pipelines];
   const older = more ? '; raise --limit for older ones' : '';
   const isUntimed = ({ state, deliveredAt }: ConsumerOutcome): boolean =>
     state === 'delivered' && deliveredAt === undefined;
@@ -64,6 +63,7 @@ function cellOf({ committedAt }: StoryEvent, consumer: ConsumerOutcome | undefin
     state ?? 'not recorded',
     // The date is left out if it is that of the commit.
     at.startsWith(committedAt.slice(0, 11)) ? at.slice(11) : at,
+    hasOnlyWaited(consumer) && state === 'delivered' ? '(waited as a dead letter)' : '',
     wasDelivered === true ? '(delivered)' : '',
     key === undefined ? '' : `(key ${visible(shortKey(key))})`,
   ]
@@ -71,8 +71,15 @@ function cellOf({ committedAt }: StoryEvent, consumer: ConsumerOutcome | undefin
     .join(' ');
 }
 
-function troubleText({ id }: StoryEvent, { pipeline, state, deliveredAt, trouble }: ConsumerOutcome): string {
-  if (trouble === undefined) return '';
+/** The steps of the event in front of it say why. */
+function hasOnlyWaited({ trouble }: ConsumerOutcome): boolean {
+  const isBehind = trouble?.reason === 'behind' || trouble?.reason === 'overflow';
+  return isBehind && trouble.error === undefined && trouble.actions.length === 0;
+}
+
+function troubleText({ id }: StoryEvent, consumer: ConsumerOutcome): string {
+  const { pipeline, state, deliveredAt, trouble } = consumer;
+  if (trouble === undefined || hasOnlyWaited(consumer)) return '';
   const { attempts, firstFailedAt, lastFailedAt, error, storedAt, reason = 'failed', actions } = trouble;
   const failures = attempts - Number(state === 'delivered');
   const steps = [

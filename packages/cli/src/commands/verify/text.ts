@@ -20,7 +20,7 @@ export function reportText(pipeline: string, report: VerifyReport): string {
     // The comparison reads only the ids of settled events, so it cannot tell these apart.
     [
       Math.max(0, report.delivered + report.deadLetters - parked - skipped),
-      'delivered, filtered or discarded',
+      'delivered, ignored, filtered or discarded',
     ],
     [parked, `parked, and not delivered yet: see ${commandHint(pipeline, 'dead-letters', 'list')}`],
     [skipped, 'skipped, and kept as dead letters'],

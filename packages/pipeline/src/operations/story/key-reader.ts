@@ -27,8 +27,10 @@ import { commitTimeOf, inOrder, outcomeOf, type EventOutcome, type Letter } from
 export interface EventDescription {
   readonly id: string;
   readonly position: Position;
-  /** By the source's clock. For a row of a start snapshot or a repair, it is when the row was read. */
+  /** By the source's clock. */
   readonly committedAt: string;
+  /** The row was read from the table, by a start snapshot or a repair. `committedAt` is then when it was read. */
+  readonly fromTable?: true;
   readonly transaction: string;
   /** With `describe`: its type and, with the option `groups`, its group. If they are unknown, `row` says why. */
   readonly type?: string | null;
@@ -189,6 +191,7 @@ export class KeyReader {
         id: entry.id,
         position: entry.position,
         committedAt: entry.transaction.commitTime,
+        ...(commitTimeOf(entry) === null && { fromTable: true as const }),
         transaction: entry.transaction.id,
         ...described.get(entry),
       },

@@ -129,7 +129,10 @@ function merge(
     advanceTo(index);
     advanceTo(index + 1);
     row.consumers.set(pipeline, { pipeline, ...outcome });
-    const [{ type, group }, isBetter] = [row.event, commitTimeOf(row.entry) === null];
+    const [{ type, group }, isBetter] = [
+      row.event,
+      row.event.fromTable === true && (event.fromTable !== true || event.committedAt < row.event.committedAt),
+    ];
     const { row: missing, ...own } = isBetter ? event : row.event;
     // One pipeline can have the content of a row that is gone, and only one may have groups.
     const known = type === undefined ? event.type : type;
