@@ -249,7 +249,7 @@ export class DeadLetterOperations implements DeadLetterClient {
     release: () => Promise<Result>,
   ): Promise<Result> {
     const firsts =
-      this.#context.history &&
+      this.#context.history?.addStories &&
       this.#each(async (client, name) => {
         const [waiting] = (await client.overview?.waitingKeys?.(name, [key], 1)) ?? [];
         return waiting?.first === undefined ? [] : [{ name, id: waiting.first.id }];
