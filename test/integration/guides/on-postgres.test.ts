@@ -6,7 +6,7 @@ import { exampleOf, followExample } from './reader.js';
 
 /** These have a test of their own in this folder. Any other guide runs here, so a new one cannot be forgotten. */
 const OWN_TEST =
-  /\/(handlers|failures|effects-once|operating|projections|orms|schema-tools|brokers|kafka|mysql|backups|any-language)\.md$/;
+  /\/(handlers|failures|effects-once|operating|projections|consumers|orms|schema-tools|brokers|kafka|mysql|backups|any-language)\.md$/;
 const pages = repositoryFiles('docs/guides');
 
 describe('the example runs as pasted', { timeout: 400_000 }, () => {
