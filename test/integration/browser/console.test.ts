@@ -196,7 +196,7 @@ describe('the console in an outage', () => {
     const problems = panel(page, 'Problems').getByRole('listitem');
     await problems.getByText('Cause: TypeError: fetch failed; caused by ECONNREFUSED').waitFor(SOON);
     expect(await problems.allTextContents()).toEqual([
-      expect.stringContaining('Wait: delivery resumes by itself'),
+      expect.stringContaining('If the cause is an outage, delivery resumes by itself'),
       expect.stringMatching(/1 key parked.*press “Retry all”/),
     ]);
     await expect
