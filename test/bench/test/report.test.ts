@@ -83,6 +83,21 @@ test('a limit is not reported as a goal, and a part with neither has no column f
   expect(toMarkdown(report(withGoal()))).toContain('| Figure | MySQL |\n');
 });
 
+test('a part with goals and limits names the kind of each, and lists the goal of each database', () => {
+  const on = (database: Findings['database'], bound: number): Findings => ({
+    ...MYSQL,
+    database,
+    figures: [
+      { ...ratio(2), name: 'a', goal: { rule: '>=', bound } },
+      { ...ratio(2), name: 'b', goal: { rule: '<=', bound: 3, isLimit: true } },
+    ],
+  });
+  const markdown = toMarkdown(report(on('postgres', 1.1), on('mysql', 0.8)));
+  expect(markdown).toContain('| Figure | Postgres | MySQL | Goal or limit |');
+  expect(markdown).toContain('| a | 2.000 | 2.000 | Goal >= 1.1, >= 0.8 |');
+  expect(markdown).toContain('| b | 2.000 | 2.000 | Limit <= 3 |');
+});
+
 test('new results replace the old ones and keep the text above them', () => {
   const page = '# Page\n\nMethod.\n\n## Results\n\nOld.\n\n### `inbox`\n';
   expect(withResults(page, 'New.\n\n### `inbox`\n')).toBe(

@@ -1,5 +1,5 @@
 import { PRODUCTS } from '../databases/names.js';
-import { isMet, verdictOf, type Figure } from './figure.js';
+import { isMet, verdictOf, type Figure, type Goal } from './figure.js';
 import { format } from './format.js';
 import { machineText } from './machine.js';
 import type { Findings, Report } from './report.js';
@@ -55,25 +55,40 @@ function section(part: string, findings: readonly Findings[]): string[] {
 
 function table(findings: readonly Findings[]): string {
   const columns = findings.map(({ figures }) => byPath(figures));
-  // A part has goals, limits or neither.
-  const first = findings.flatMap(({ figures }) => figures).find(({ goal }) => goal !== undefined)?.goal;
-  const rows = [...new Map(columns.flatMap((column) => [...column]))].map(([path, { name, goal }]) => [
+  const kinds = new Set(
+    findings.flatMap(({ figures }) => figures.flatMap(({ goal }) => (goal ? [kindOf(goal)] : []))),
+  );
+  const rows = [...new Map(columns.flatMap((column) => [...column]))].map(([path, { name }]) => [
     // A table would swallow the indentation.
     name.replace(/^ +/, '&emsp;'),
     ...columns.map((column) => cell(column.get(path))),
-    goal === undefined ? '' : `${goal.rule} ${goal.bound.toLocaleString('en-US')}`,
+    goalCell(
+      columns.flatMap((column) => column.get(path)?.goal ?? []),
+      kinds.size > 1,
+    ),
   ]);
   return [
     [
       'Figure',
       ...findings.map(({ database }) => PRODUCTS[database]),
-      first?.isLimit === true ? 'Limit' : 'Goal',
+      kinds.size > 1 ? 'Goal or limit' : [...kinds].join(''),
     ],
     ['---', ...findings.map(() => '---:'), '---'],
     ...rows,
   ]
-    .map((row) => `| ${(first === undefined ? row.slice(0, -1) : row).join(' | ')} |`)
+    .map((row) => `| ${(kinds.size === 0 ? row.slice(0, -1) : row).join(' | ')} |`)
     .join('\n');
+}
+
+function kindOf({ isLimit }: Goal): string {
+  return isLimit === true ? 'Limit' : 'Goal';
+}
+
+/** Goals that differ between the databases are listed in the order of the columns. */
+function goalCell(goals: readonly Goal[], namesKind: boolean): string {
+  const bounds = new Set(goals.map(({ rule, bound }) => `${rule} ${bound.toLocaleString('en-US')}`));
+  const kind = namesKind && goals[0] !== undefined ? `${kindOf(goals[0])} ` : '';
+  return `${kind}${[...bounds].join(', ')}`;
 }
 
 /** The name of an indented figure is unique only together with that of the figure it belongs to. */
