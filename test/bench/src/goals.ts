@@ -10,6 +10,14 @@ export const FAILOVER_GOALS = {
   memory: { rule: '<=', bound: 1.2 },
 } as const satisfies Record<string, Goal>;
 
+/** The goals of `inbox` through an ORM in a backlog of many keys: its rate, times that of a SKIP LOCKED worker with the same effect. */
+export const INBOX_GOALS = {
+  postgres: { rule: '>=', bound: 1.1 },
+  mysql: { rule: '>=', bound: 0.8 },
+  /** On Postgres, with 1 ms added to each round trip. */
+  distant: { rule: '>=', bound: 1.7 },
+} as const satisfies Record<string, Goal>;
+
 const atMost = (bound: number): Goal => ({ rule: '<=', bound, isLimit: true });
 const atLeast = (bound: number): Goal => ({ rule: '>=', bound, isLimit: true });
 

@@ -1,4 +1,5 @@
-import { LIMITS } from '../goals.js';
+import type { DatabaseName } from '../databases/names.js';
+import { INBOX_GOALS, LIMITS } from '../goals.js';
 import type { Figure, Goal } from '../report/figure.js';
 import { ratios } from '../report/statistics.js';
 import type { BacklogKind, ContestantName } from './lanes.js';
@@ -16,6 +17,7 @@ const TITLES: Readonly<Record<ContestantName, string>> = {
 /** The figures of one ORM. Those of the lanes that did not run are left out. */
 export function figuresOf(
   orm: string,
+  database: DatabaseName,
   roundsOf: (contestant: ContestantName) => readonly Results[],
 ): Figure[] {
   const of = <Name extends keyof Results>(
@@ -43,12 +45,31 @@ export function figuresOf(
     },
     { name: '  p99', unit: 'ms', rounds: of(contestant, 'latency').map(({ p99 }) => p99) },
   ];
+  const ofWorker = (workload: 'many-keys' | 'distant', goal: Goal): Figure =>
+    ratioOf(
+      '`inbox`, times the `SKIP LOCKED` worker',
+      of('inbox', workload),
+      of('skip-locked', workload),
+      goal,
+    );
+  const distant = (contestant: ContestantName): Figure[] => [
+    ...rateOf(`${orm}, many keys, 1 ms away: ${TITLES[contestant]}`, of(contestant, 'distant')),
+    {
+      name: '  added to a round trip',
+      unit: 'ms',
+      rounds: of(contestant, 'distant').map(({ added }) => added),
+      isDetail: true,
+    },
+  ];
   const figures: Figure[] = [
     ...compared('many keys', 'many-keys', LIMITS.sharedOfInbox),
     ...peer('bare', LIMITS.sharedOfBare),
     ...peer('skip-locked', LIMITS.sharedOfSkipLocked),
-    ratioOf('`inbox`, times that', of('inbox', 'many-keys'), of('skip-locked', 'many-keys')),
+    ofWorker('many-keys', INBOX_GOALS[database === 'postgres' ? 'postgres' : 'mysql']),
     ...peer('loop'),
+    ...distant('inbox'),
+    ...distant('skip-locked'),
+    ofWorker('distant', INBOX_GOALS.distant),
     ...compared('four hot keys', 'hot-keys', LIMITS.sharedOfInbox),
     ...compared('ten hot rows', 'hot-rows', LIMITS.sharedOnHotRows),
     ...rateOf(`${orm}, a rebuild: ${TITLES.shared}`, rebuilds),
@@ -69,7 +90,12 @@ function rateOf(name: string, drains: readonly Drain[]): Figure[] {
     { name, unit: 'events/s', rounds: all('rate') },
     { name: '  events', unit: 'count', rounds: all('events'), isDetail: true },
     { name: '  processor time', unit: 'µs/event', rounds: all('cpu'), isDetail: true },
-    { name: '  events in a transaction', unit: 'count', rounds: all('perTransaction'), isDetail: true },
+    {
+      name: "  events in an ORM's transaction",
+      unit: 'count',
+      rounds: all('perTransaction'),
+      isDetail: true,
+    },
     { name: '  effects rolled back', unit: 'count', rounds: all('repeated'), isDetail: true },
   ];
 }

@@ -4,18 +4,18 @@ export const ORMS = { prisma: 'Prisma', drizzle: 'Drizzle' } as const;
 export type Orm = keyof typeof ORMS;
 
 export type BacklogKind = 'many-keys' | 'hot-keys' | 'hot-rows';
-export type Workload = BacklogKind | 'rebuild' | 'latency';
+export type Workload = BacklogKind | 'rebuild' | 'latency' | 'distant';
 
 /**
  * The workloads of each contestant, in the order in which it runs them. Hot rows come last, because an inbox that has fallen
  * back to smaller transactions would carry that into the next workload.
  */
 const WORKLOADS = {
-  inbox: ['many-keys', 'latency', 'hot-keys', 'hot-rows'],
+  inbox: ['many-keys', 'latency', 'hot-keys', 'hot-rows', 'distant'],
   shared: ['many-keys', 'rebuild', 'latency', 'hot-keys', 'hot-rows'],
   bare: ['many-keys'],
   loop: ['many-keys'],
-  'skip-locked': ['many-keys', 'latency'],
+  'skip-locked': ['many-keys', 'latency', 'distant'],
   'graphile-worker': ['latency'],
 } as const satisfies Record<string, readonly Workload[]>;
 
@@ -30,7 +30,7 @@ export interface Entry {
 
 const ORM_NAMES = Object.keys(ORMS) as Orm[];
 const CONTESTANT_NAMES = Object.keys(WORKLOADS) as ContestantName[];
-const WORKLOAD_NAMES: readonly Workload[] = WORKLOADS.shared;
+const WORKLOAD_NAMES: readonly Workload[] = [...WORKLOADS.shared, 'distant'];
 
 /** The words of `--lane`. */
 export const LANE_WORDS: readonly (readonly string[])[] = [ORM_NAMES, CONTESTANT_NAMES, WORKLOAD_NAMES];
@@ -41,15 +41,17 @@ export function entriesOf(database: DatabaseName, words: readonly string[]): Ent
     const named = all.filter((name) => words.includes(name));
     return named.length > 0 ? named : all;
   };
-  const wanted = chosen(WORKLOAD_NAMES);
+  const wanted = chosen(WORKLOAD_NAMES).filter((name) => name !== 'distant' || database === 'postgres');
   return chosen(ORM_NAMES).flatMap((orm) =>
     chosen(CONTESTANT_NAMES)
       .filter((contestant) => contestant !== 'graphile-worker' || database === 'postgres')
-      .map((contestant) => ({
-        orm,
-        contestant,
-        workloads: WORKLOADS[contestant].filter((name) => wanted.includes(name)),
-      }))
+      .flatMap((contestant) => {
+        const own: readonly Workload[] = WORKLOADS[contestant].filter((name) => wanted.includes(name));
+        // All connections of a process go through the proxy or none, so `distant` has a process of its own.
+        return [own.filter((name) => name !== 'distant'), own.filter((name) => name === 'distant')].map(
+          (workloads) => ({ orm, contestant, workloads }),
+        );
+      })
       .filter(({ workloads }) => workloads.length > 0),
   );
 }

@@ -8,7 +8,7 @@ import { rowOf } from './rows.js';
 /** Of every contestant. It is the default of pg, mysql2 and Prisma's adapters. */
 export const POOL = 10;
 
-/** An application's client, whose commits are reported to a ledger. */
+/** An application's client, whose effects are reported to a ledger. */
 export interface OrmClient extends AsyncDisposable {
   readonly client: unknown;
   transaction(work: (tx: unknown) => Promise<unknown>): Promise<unknown>;
@@ -30,17 +30,6 @@ async function load(name: string): Promise<any> {
   return { ...module.default, ...module };
 }
 
-/** An inbox shares transactions only if it is not wrapped, so the ORM's own method reports the commits. */
-function onCommit(client: any, method: string, listener: (tx: any) => void): void {
-  const original = client[method];
-  client[method] = async (work: (tx: unknown) => unknown, options: unknown): Promise<unknown> => {
-    let opened: unknown;
-    const result = await original.call(client, (tx: unknown) => work((opened = tx)), options);
-    listener(opened);
-    return result;
-  };
-}
-
 async function prisma(url: string, isPostgres: boolean, ledger: Ledger): Promise<OrmClient> {
   const { PrismaClient } = await load(isPostgres ? './prisma-postgres' : './prisma-mysql');
   const adapter = isPostgres
@@ -49,9 +38,6 @@ async function prisma(url: string, isPostgres: boolean, ledger: Ledger): Promise
         `${url}?allowPublicKeyRetrieval=true&connectionLimit=${String(POOL)}`,
       );
   const client = new PrismaClient({ adapter });
-  onCommit(client, '$transaction', (tx) => {
-    ledger.commit(tx);
-  });
   await client.$queryRawUnsafe('select 1');
   return {
     client,
@@ -73,10 +59,6 @@ async function drizzle(url: string, isPostgres: boolean, ledger: Ledger): Promis
     ? new pg.Pool({ connectionString: url, max: POOL })
     : mysql.createPool({ uri: url, allowPublicKeyRetrieval: true, connectionLimit: POOL });
   const client = (await load(isPostgres ? 'drizzle-orm/node-postgres' : 'drizzle-orm/mysql2')).drizzle(pool);
-  // An effect gets a proxy of the transaction, so its session identifies it.
-  onCommit(client, 'transaction', (tx) => {
-    ledger.commit(tx.session);
-  });
   const totals = (core.pgTable ?? core.mysqlTable)('totals', {
     k: core.bigint({ mode: 'number' }).primaryKey(),
     n: (core.integer ?? core.int)().notNull(),
@@ -91,6 +73,7 @@ async function drizzle(url: string, isPostgres: boolean, ledger: Ledger): Promis
       return isPostgres ? result.rowCount : result[0].affectedRows;
     },
     apply(tx: any, effect) {
+      // An effect gets a proxy of the transaction, so its session identifies it.
       ledger.run(tx.session, effect);
       const insert = tx.insert(totals).values({ k: rowOf(effect), n: 1 });
       return isPostgres

@@ -11,11 +11,15 @@ import { startContestant, type Contestant, type EntrySettings } from './contesta
 import type { BacklogKind } from './lanes.js';
 import { Ledger, type Effect } from './ledger.js';
 import { connectOrm } from './orm-client.js';
+import { addedRoundTrip } from './round-trip.js';
 import { eventsOf, FIRST_SHARING_KEY, HOT_ROWS, rowOf } from './rows.js';
 import type { Drain, Results } from './results.js';
 
-/** Seconds of the process's warm-up, of the trial that finds a further workload's rate, and of a timed backlog: of many keys, and any other. */
-const SECONDS = { warmUp: 4, trial: 0.5, manyKeys: 7.5, timed: 3 };
+/**
+ * Seconds of the process's warm-up, of the trial that finds a further workload's rate, and of a timed backlog: of many keys, and any other.
+ * The last is of the backlog beside which the proxy is measured.
+ */
+const SECONDS = { warmUp: 4, trial: 0.5, manyKeys: 7.5, timed: 3, probed: 2 };
 /** Events in the first backlog of a trial. No backlog is smaller. */
 const FIRST_BACKLOG = 100;
 const HOT_KEYS = 4;
@@ -29,12 +33,12 @@ const LOOK_EVERY = 20;
 /** Runs in the measuring process, on an empty outbox. */
 export async function runEntry(settings: EntrySettings): Promise<Results> {
   const ledger = new Ledger();
-  await using admin = await connectAdmin(settings.url);
+  await using admin = await connectAdmin(settings.directUrl);
   await admin.query('create table totals (k bigint primary key, n int not null)');
   // Prisma's upsert on MySQL reads and then inserts, so two keys would both create a shared row.
   await admin.query(`insert into totals values (${HOT_ROWS.join(', 0), (')}, 0)`);
   await using orm = await connectOrm(settings.orm, settings.url, ledger);
-  await using contestant = await startContestant(settings, orm, admin);
+  await using contestant = await startContestant(settings, orm, admin, ledger);
   return await new Workloads(settings, admin, ledger, contestant).run();
 }
 
@@ -63,6 +67,7 @@ class Workloads {
     for (const workload of this.#settings.workloads) {
       if (workload === 'latency') results.latency = await this.#latency();
       else if (workload === 'rebuild') results.rebuild = await this.#rebuild();
+      else if (workload === 'distant') results.distant = await this.#distant(warmUp);
       else if (workload === 'many-keys')
         results[workload] = await this.#timed(workload, warmUp, SECONDS.manyKeys);
       else if (workload === 'hot-keys')
@@ -111,6 +116,16 @@ class Workloads {
     await this.#contestant.take?.(events);
     await this.#untilCommitted(count);
     return this.#drained(Math.min(committedAt, this.#ledger.counts.firstRunAt), cpu);
+  }
+
+  async #distant(rate: number): Promise<NonNullable<Results['distant']>> {
+    const drain = await this.#timed('many-keys', rate, SECONDS.manyKeys);
+    // The proxy's delay depends on its load, so it is measured beside a further backlog, which is not timed.
+    const [added] = await Promise.all([
+      addedRoundTrip(this.#settings.directUrl, this.#settings.url),
+      this.#drain('many-keys', this.#sized(drain.rate, SECONDS.probed)),
+    ]);
+    return { ...drain, added };
   }
 
   async #rebuild(): Promise<NonNullable<Results['rebuild']>> {
