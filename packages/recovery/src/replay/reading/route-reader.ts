@@ -81,10 +81,9 @@ export class RouteReader implements LogReader {
     return b === this.start || a === this.#options.until ? 1 : -1;
   }
 
-  bytesBetween(a: Position, b: Position): number | null {
-    const { state } = this.#options.timeline;
-    const [from, to] = [state.bytesBehind(a), state.bytesBehind(b)];
-    return from === null || to === null ? null : Math.max(0, from - to);
+  /** The port requires it, but no replay asks. */
+  bytesBetween(): null {
+    return null;
   }
 
   async close(): Promise<void> {
