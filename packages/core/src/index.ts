@@ -134,6 +134,7 @@ export type { DeadLetterReason } from './ports/sql-store/letter-reason.js';
 export {
   continued,
   isSameCommitTime,
+  recordedOutcome,
   storyAt,
   withNote,
   type EventStory,

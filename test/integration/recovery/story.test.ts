@@ -79,6 +79,33 @@ describe.each(databaseKinds)('the story of a key on %s', (kind) => {
     expect(await until(pipeline, '1', 'delivered+ ignored filtered delivered+')).toEqual(events);
   });
 
+  // Postgres releases the log behind the offset, so that cannot be moved back.
+  test.runIf(kind === 'mysql')('reports an event as delivered if any reading has delivered it', async () => {
+    await using stage = await typedStage(kind);
+    const options = (routed: readonly string[], dropped: string) => ({
+      source: typedSource(stage),
+      filter: ({ type }: OutboxEvent) => type !== dropped,
+      handle: route(Object.fromEntries(routed.map((type) => [type, nothing])), { unknown: 'ignore' }),
+    });
+    const first = await stage.start(options(['both', 'unrouted', 'dropped'], 'accepted'));
+    await stage.emit('0', 'both');
+    const [start] = await until(first, '0', 'delivered+');
+    await stage.emit('1', 'both', 'routed', 'accepted', 'unrouted', 'dropped', 'never');
+    const before = await until(first, '1', 'delivered+ ignored filtered delivered+ delivered+ ignored');
+    await first.stop();
+
+    const changed = options(['both', 'routed', 'accepted'], 'dropped');
+    await stage.define(changed).offset.set({ position: start?.position ?? '' });
+    const second = await stage.start(changed);
+    await stage.emit('1', 'both');
+    const after = await until(second, '1', `${'delivered+ '.repeat(5)}ignored delivered+`);
+    expect(after[0]).toEqual(before[0]);
+    expect(await storedStories(stage)).toBe(2);
+    expect((await second.erase({ key: '1', dryRun: true })).pipelines).toMatchObject([
+      { delivered: ['2', '3', '4', '5', '6', '8'], mayHaveDelivered: ['7'] },
+    ]);
+  });
+
   test('keeps the trouble of an event across a restart, until it is erased', async () => {
     await using stage = await typedStage(kind);
     let status = 503;

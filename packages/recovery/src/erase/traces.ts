@@ -185,7 +185,8 @@ function deliveryOf({ chosen, earlier }: OfId, outcomes: RecordedOutcomes | unde
   )
     return null;
   if (letters.some(({ state }) => state === 'handled')) return true;
-  if (letters.length > 0 || (entries.length > 0 && entries.every(({ filtered }) => filtered))) return false;
+  const isFiltered = how === undefined && entries.length > 0 && entries.every(({ filtered }) => filtered);
+  if (letters.length > 0 || isFiltered) return false;
   return chosen.length === 0 || marks.length > 0 ? null : true;
 }
 

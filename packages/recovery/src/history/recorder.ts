@@ -183,6 +183,7 @@ export class HistoryRecorder implements Recorder {
     this.#owned.seen(queue.range(this.#written, end));
     stories?.take(this.#written, end, this.#owned.settled);
     await this.#record(end, watermark);
+    await stories?.noteRepeats();
     await this.#owned.saveSettled();
     this.#written = end;
     this.#bytes -= queue.dropContentBefore(end);

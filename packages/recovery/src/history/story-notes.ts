@@ -2,10 +2,13 @@ import {
   continued,
   ignoreCheckOf,
   letterInStory,
+  recordedOutcome,
   shortError,
+  storyAt,
   type DeadLetter,
   type EventStory,
   type OutboxEvent,
+  type Position,
   type StoryAction,
   type StoryFailure,
   type StoryOutcome,
@@ -13,6 +16,7 @@ import {
 import { isLogPosition, type Rebuilt, type SessionContext, type Storyteller } from '@strandline/delivery';
 import type { EntryQueue } from './entry-queue.js';
 import type { OwnedHistory } from './owned-history.js';
+import { furthestSpan } from './spans.js';
 
 /** Milliseconds. An event that is handled this soon after its entry was written needs no note: the entry's time is close enough. */
 const SOON = 3_000;
@@ -33,6 +37,9 @@ type Note = Omit<EventStory, 'id' | 'committedAt'>;
  * Usually an event is handled before its entry is written, and the outcome goes into the entry. The entry of a pending event gets the
  * outcome that is expected: handled at once, and ignored if the routes say so. If that turns out to be wrong, the write that clears the
  * pending mark has a note that corrects it. So a crash can lose a note, but cannot leave a wrong time.
+ *
+ * An event that is read again, as after the offset was moved back, keeps its entry. Only a first delivery then changes its outcome:
+ * see `noteRepeats`.
  */
 export class StoryNotes implements Storyteller {
   /** The number after the newest entry whose event has failed. It must be written, or nothing would show that it is retried. */
@@ -54,12 +61,19 @@ export class StoryNotes implements Storyteller {
   readonly #noted = new WeakSet<OutboxEvent>();
   /** The failures of whole batches that are in no note yet. Null until there is one. */
   #together: WeakMap<OutboxEvent, StoryFailure> | null = null;
+  /** How far earlier sessions have recorded the log. */
+  readonly #recordedThrough: Position | undefined;
+  /** The number of an entry from which on no event is read again. It saves comparing their positions. */
+  #newFrom = Infinity;
+  /** The deliveries of events that were read again, until `noteRepeats`. */
+  readonly #repeats: { readonly position: Position; readonly note: EventStory }[] = [];
 
   constructor(context: SessionContext, queue: EntryQueue, owned: OwnedHistory, rebuilt: Rebuilt | undefined) {
     this.#context = context;
     this.#queue = queue;
     this.#owned = owned;
     this.#rebuilt = rebuilt;
+    this.#recordedThrough = furthestSpan(owned.spans, (a, b) => context.stream.compare(a, b))?.through;
     context.executor.strands.onOutcome = this.#handled;
   }
 
@@ -133,6 +147,25 @@ export class StoryNotes implements Storyteller {
     this.flush();
   }
 
+  /**
+   * Notes the deliveries of events that were read again, unless the history has an earlier one. So a million events that are delivered
+   * twice need no stories, but one that a route ignored at first gets one. Call it before the offset passes these events.
+   */
+  async noteRepeats(): Promise<void> {
+    const repeats = [...this.#repeats];
+    if (repeats.length === 0) return;
+    const { store, fence } = this.#owned;
+    const recorded = await store.outcomes?.(fence.pipeline, [...new Set(repeats.map(({ note }) => note.id))]);
+    this.#repeats.splice(0, repeats.length);
+    for (const { position, note } of repeats) {
+      const { entries = [], stories = [] } = recorded?.get(note.id) ?? {};
+      const entry = entries.findLast((one) => one.position === position);
+      const { how, at } = recordedOutcome(storyAt(stories, note.committedAt), entry);
+      // The entry of a filtered event has no time.
+      if (entry !== undefined && (how !== 'delivered' || at === 0)) this.#owned.stories.push(note);
+    }
+  }
+
   flush(): void {
     for (const note of this.#notes.values()) this.#owned.stories.push(note);
     this.#notes.clear();
@@ -147,6 +180,11 @@ export class StoryNotes implements Storyteller {
     const hasNote = this.#noted.has(event);
     // When the rebuild delivered it is unknown.
     if (entry >= this.#queue.first) this.#queue.setOutcome(entry, how === null ? 0 : at, how === 'ignored');
+    if (this.#isRepeat(event, entry)) {
+      if (how === 'delivered')
+        this.#repeats.push({ position: event.position, note: noteOf(event, { outcome: { how, at } }) });
+      return;
+    }
     const isPlain = !hasNote && entry >= 0 && how !== 'filtered';
     if (isPlain && entry >= this.#takenEnd && !this.#owned.isInherited(event.id)) return;
     const isSoon = at - (this.#owned.markedAt(event.id) ?? at) <= SOON;
@@ -154,6 +192,16 @@ export class StoryNotes implements Storyteller {
       this.#accounted.add(event.id);
     else if (how !== null) this.#add(event, { outcome: { how, at } }, hasNote ? MAX_NOTES : MAX_WAITED);
   };
+
+  /** Whether an earlier session may have settled the event. One that it has left pending has no outcome yet. */
+  #isRepeat({ id, position }: OutboxEvent, entry: number): boolean {
+    if (entry < 0 || entry >= this.#newFrom || !isLogPosition(position)) return false;
+    const through = this.#recordedThrough;
+    if (through !== undefined && this.#context.stream.compare(position, through) <= 0)
+      return this.#owned.markedAt(id) === undefined;
+    this.#newFrom = entry;
+    return false;
+  }
 
   /** Null if a rebuild has delivered the event in place of the live pipeline. */
   #whyNotCalled(event: OutboxEvent): StoryOutcome['how'] | null {
@@ -183,15 +231,18 @@ export class StoryNotes implements Storyteller {
 
   /** Undefined if there is no room. */
   #add(event: OutboxEvent, added: Note, limit: number): EventStory | undefined {
-    const { id, position, transaction } = event;
+    const { id } = event;
     const before = this.#notes.get(id);
     if (before === undefined && this.#notes.size + this.#owned.stories.length >= limit) return undefined;
     if (this.#notes.size === 0) this.#firstNoteAt = performance.now();
-    const committedAt = isLogPosition(position) ? Date.parse(transaction.commitTime) : null;
-    const note = { id, committedAt, ...added };
+    const note = noteOf(event, added);
     const all = before === undefined ? note : continued(before, note);
     this.#notes.set(id, all);
     this.#noted.add(event);
     return all;
   }
+}
+
+function noteOf({ id, position, transaction }: OutboxEvent, added: Note): EventStory {
+  return { id, committedAt: isLogPosition(position) ? Date.parse(transaction.commitTime) : null, ...added };
 }

@@ -7,7 +7,7 @@ import { StoryNotes } from '../../src/history/story-notes.js';
 /** Over a store that never takes a write. */
 function notesInOutage(): { readonly notes: StoryNotes; readonly unsaved: EventStory[] } {
   const context = { executor: { strands: {}, progress: { unsettledEntries: () => [] } } };
-  const owned = { stories: [] };
+  const owned = { stories: [], spans: [] };
   return {
     notes: new StoryNotes(context as never, new EntryQueue(), owned as never, undefined),
     unsaved: owned.stories,
@@ -55,4 +55,16 @@ test('an event in failed batches gets a story only once they have held it up', (
     { id: bad.id, failure: { attempts: 2, firstAt: 1_000, error: { message: 'alone' } } },
     { id: slow.id, failure: { attempts: 2, firstAt: 1_000, lastAt: 5_000, error: { message: 'again' } } },
   ]);
+});
+
+test.each([
+  ['ignored', 'delivered', 2],
+  ['filtered', 'delivered', 2],
+  ['delivered', 'ignored', 1],
+  ['delivered', 'delivered', 1],
+  ['ignored', 'filtered', 1],
+] as const)('of the outcomes %s and %s, a story keeps number %i', (first, second, kept) => {
+  const outcomes = [null, { how: first, at: 1 }, { how: second, at: 2 }, null, undefined];
+  const notes = outcomes.map((outcome) => ({ id: '1', committedAt: null, outcome }));
+  expect(notes.reduce<EventStory[]>(withNote, [])).toMatchObject([{ outcome: outcomes[kept] }]);
 });

@@ -75,6 +75,15 @@ export function storyAt(stories: readonly EventStory[], committedAt: number | nu
   return stories.findLast((story) => isSameCommitTime(story.committedAt, committedAt));
 }
 
+/** The outcome of a settled event, by its story or else its entry. `at` is 0 if the time is unknown. */
+export function recordedOutcome(
+  story: EventStory | undefined,
+  entry: RecordedOutcomes['entries'][number] | undefined,
+): StoryOutcome {
+  const at = story?.outcome === null ? 0 : 1_000 * (entry?.handledAt ?? 0);
+  return story?.outcome ?? { how: entry?.ignored === true ? 'ignored' : 'delivered', at };
+}
+
 /** The stories of the note's id, after the note. */
 export function withNote(stories: readonly EventStory[], note: EventStory): EventStory[] {
   const story = storyAt(stories, note.committedAt);
@@ -96,9 +105,18 @@ export function continued(story: EventStory, note: EventStory): EventStory {
     actions: note.actions
       ? [...(story.actions ?? []), ...note.actions.filter(isNew)].slice(-MAX_ACTIONS)
       : story.actions,
-    // A later delivery repeats the first one.
-    outcome: story.outcome ?? (note.outcome === undefined ? story.outcome : note.outcome),
+    outcome: weightOf(note.outcome) > weightOf(story.outcome) ? note.outcome : story.outcome,
   };
+}
+
+/**
+ * An event has several outcomes if it is read again, as after the offset was moved back. Its first delivery counts, because the
+ * handler has had the event whatever happened before or since. Without a delivery, the first known outcome stays.
+ */
+function weightOf(outcome: EventStory['outcome']): number {
+  if (outcome === undefined) return 0;
+  if (outcome === null) return 1;
+  return outcome.how === 'delivered' ? 3 : 2;
 }
 
 function joined(before: StoryFailure | undefined, next: StoryFailure | undefined): StoryFailure | undefined {

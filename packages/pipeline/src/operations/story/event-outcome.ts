@@ -1,5 +1,6 @@
 import {
   letterInStory,
+  recordedOutcome,
   storyAt,
   type DeadLetter,
   type DeadLetterReason,
@@ -47,7 +48,7 @@ export interface EventOutcome {
    * - `pending`: it waits for its turn, or its key is held or halted.
    * - `retrying`: it has failed, and will be tried again.
    * - `parked`: it is in the dead-letter table, and its key waits for an operator or a scheduled retry.
-   * - `delivered`: the handler has succeeded.
+   * - `delivered`: the handler has succeeded, at least once if the event was read several times.
    * - `ignored`: a route has passed it over, so no function has seen it.
    * - `filtered`: the pipeline's `filter` has dropped it.
    * - `skipped`: it was given up, and can still be retried from the dead-letter table.
@@ -99,16 +100,14 @@ export function outcomeOf(facts: EventFacts): EventOutcome {
     (one?.attempts ?? 0) > (most?.attempts ?? 0) ? one : most,
   );
   const isRetried = failure !== undefined && failure.isHalted !== true;
-  const state =
-    unhandledState(facts, isRetried ? 'retrying' : 'pending') ??
-    story?.outcome?.how ??
-    (own?.ignored === true ? 'ignored' : 'delivered');
-  const isOwnTime = story?.outcome === undefined && letter === undefined;
-  const at = story?.outcome?.at ?? (isOwnTime ? 1_000 * (own?.handledAt ?? 0) : 0);
+  const { how, at } = recordedOutcome(story, own);
+  const state = unhandledState(facts, story, isRetried ? 'retrying' : 'pending') ?? how;
+  // A dead letter was delivered later than its entry says.
+  const hasTime = at > 0 && (letter === undefined || story?.outcome !== undefined);
   const trouble = troubleOf({ failure, letter: stored, actions: story?.actions }, state === 'delivered');
   return {
     state,
-    ...(state === 'delivered' && at > 0 && { deliveredAt: timeText(at) }),
+    ...(state === 'delivered' && hasTime && { deliveredAt: timeText(at) }),
     ...(state === 'discarded' && { discarded: true }),
     ...(erased === true && { wasDelivered: true }),
     ...(trouble && { trouble }),
@@ -133,9 +132,11 @@ export function inOrder<Item extends { readonly outcome: EventOutcome }>(items: 
 /** Undefined if the handler has had the event, and has returned. */
 function unhandledState(
   { entry, letter, isPending, isReleased, isDiscarded }: EventFacts,
+  story: EventStory | undefined,
   waiting: 'retrying' | 'pending',
 ): EventOutcome['state'] | undefined {
-  if (entry.filtered === true && letter?.state !== 'waiting') return 'filtered';
+  const isFiltered = entry.filtered === true && story?.outcome?.how !== 'delivered';
+  if (isFiltered && letter?.state !== 'waiting') return 'filtered';
   if (isDiscarded || letter?.state === 'discarded') return 'discarded';
   if (letter?.state === 'skipped') return 'skipped';
   if (letter?.state === 'waiting') return isReleased ? waiting : 'parked';
