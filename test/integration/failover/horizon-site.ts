@@ -86,6 +86,7 @@ export class Site extends Deployment {
   /** The rows that were in the table before the first start. */
   readonly #older = new Set<string>();
   #stopped: Error | null = null;
+  #stopsAt: string | undefined;
 
   /** @param older the rows before the first start */
   static async on(host: Host, ids: Ids, older = 0): Promise<Site> {
@@ -119,7 +120,10 @@ export class Site extends Deployment {
       commitInterval: 10,
       onGap: 'repair',
       log: this.log,
-      handle: (event) => this.events.push(event),
+      handle: (event) => {
+        this.events.push(event);
+        if (event.payloadText === this.#stopsAt) void this.stop();
+      },
     });
   }
 
@@ -127,6 +131,13 @@ export class Site extends Deployment {
     this.#stopped = null;
     await super.start();
     this.pipeline.finished.catch((error: unknown) => (this.#stopped = error as Error));
+  }
+
+  /** Starts, and stops from within the handler of this payload. */
+  async runUntil(payload: string): Promise<void> {
+    this.#stopsAt = payload;
+    await this.start();
+    await this.pipeline.finished;
   }
 
   get payloads(): string[] {

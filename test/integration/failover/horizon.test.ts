@@ -146,6 +146,20 @@ test('rows that were loaded behind an open transaction are checked once it has e
   await expectShortRepair(site);
 });
 
+test('a stop at the last row of a repair leaves the horizon in use', async () => {
+  await using site = await Site.on(host, 'serial');
+  await site.check();
+  await site.dropSlot();
+  // After so many events, admission lets the handlers run before it reads on.
+  await site.sql("insert into outbox select n, n, 'p' || n from generate_series(20001, 21000) n");
+  await site.runUntil('p21000');
+  await host.promote();
+  await site.start();
+  expect(await site.resumes()).toBeNull();
+  expect(site.log.fieldsOf('has passed the check')).toMatchObject({ isBounded: true });
+  await expectShortRepair(site);
+});
+
 test('after an upgrade, all rows are compared until the first check', async () => {
   await using site = await Site.on(host, 'serial');
   HORIZON_SCHEDULE.rows = Infinity;

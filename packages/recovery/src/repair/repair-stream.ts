@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type {
   Offset,
+  OutboxEvent,
   Position,
   PositionRange,
   ReadOptions,
@@ -50,11 +51,16 @@ export class RepairStream implements SourceStream {
 
   async *read(options?: ReadOptions): AsyncGenerator<SourceBatch> {
     const signal = AbortSignal.any([this.#closing.signal, this.lost]);
-    for await (const events of readRepairRows({ ...this.#parts, signal })) yield { events, passed: null };
+    let last: readonly OutboxEvent[] = [];
+    for await (const { events, isLast } of readRepairRows({ ...this.#parts, signal }))
+      if (isLast) last = events;
+      else yield { events, passed: null };
     await this.#parts.outbox?.close();
     if (!signal.aborted) {
+      // The last rows bring the log's position with them. If a stop could come in between, the offset would stay in a repair
+      // that has no row left, and the check of the next server could not use the horizon.
+      yield { events: last, passed: this.#stream.offset.watermark };
       this.#repairing = false;
-      yield { events: [], passed: this.#stream.offset.watermark };
     }
     if (!this.#parts.thenLog && !signal.aborted) await once(signal, 'abort');
     this.lost.throwIfAborted();

@@ -52,14 +52,16 @@ type PageRequest = Pick<
 >;
 
 /** The remaining events of a repair. It waits for an unreachable database, and ends silently when the signal aborts. */
-export async function* readRepairRows(rows: RepairRows): AsyncGenerator<readonly OutboxEvent[]> {
+export async function* readRepairRows(
+  rows: RepairRows,
+): AsyncGenerator<{ readonly events: readonly OutboxEvent[]; readonly isLast: boolean }> {
   const { plan, size, signal, log } = rows;
   const hasEnded = (): boolean => signal.aborted;
   for (let at = rows.after; at.row < size && !hasEnded();) {
     try {
       const page = await (plan.start === null ? readPage(at, rows) : readStartPage(plan.start, at, rows));
       at = { ...at, row: at.row + page.rows };
-      yield page.events;
+      yield { events: page.events, isLast: at.row >= size };
     } catch (error) {
       if (hasEnded()) return;
       if (!isRetryable(error)) throw error;
