@@ -18,6 +18,9 @@ export const INBOX_GOALS = {
   distant: { rule: '>=', bound: 1.7 },
 } as const satisfies Record<string, Goal>;
 
+/** The first event after a purged binlog, times `verify` of the same million rows. */
+export const PURGED_BINLOG_GOAL: Goal = { rule: '<=', bound: 3 };
+
 const atMost = (bound: number): Goal => ({ rule: '<=', bound, isLimit: true });
 const atLeast = (bound: number): Goal => ({ rule: '>=', bound, isLimit: true });
 

@@ -1,6 +1,6 @@
 import { allowLargeTables } from '../databases/large-tables.js';
 import type { IdType } from '../databases/names.js';
-import { FAILOVER_GOALS } from '../goals.js';
+import { FAILOVER_GOALS, PURGED_BINLOG_GOAL } from '../goals.js';
 import { builtRelease } from '../peers/release.js';
 import { Shop, type Run } from '../repair/shop.js';
 import type { Figure } from '../report/figure.js';
@@ -64,7 +64,16 @@ async function measure(stage: Stage, ids: IdType, release: string | null): Promi
         },
       );
   }
-  return release === null ? figures : [...figures, ...ratios(ids, sizes)];
+  return [...figures, ...(release === null ? [ofVerify(ids, sizes.at(-1) ?? [])] : ratios(ids, sizes))];
+}
+
+function ofVerify(ids: IdType, rounds: readonly Round[]): Figure {
+  return {
+    name: `${ids} ids: ${NAMES.lost}, times ${NAMES.verify}, at the largest size`,
+    unit: 'ratio',
+    rounds: rounds.map(({ lost, verify }) => lost.time / verify.time),
+    goal: PURGED_BINLOG_GOAL,
+  };
 }
 
 /** A round at the largest size is compared with the same round at a smaller one. */
