@@ -229,6 +229,7 @@ export type {
   OrderedRows,
   OrderValues,
   OutboxReader,
+  RowFingerprint,
   RowReference,
   SnapshotTable,
   TableOrder,

@@ -32,6 +32,7 @@ type Row =
 /** When the mappings last changed, in ISO 8601, or empty. Older checksums cannot be compared with those of a row. */
 export type MappingChanges = Readonly<Record<'keysChangedAt' | 'contentsChangedAt', string>>;
 
+/** MySQL's `fingerprint-cell.ts` has the same in SQL. */
 export function checksumOf({ payloadText, type }: Pick<OutboxEvent, 'payloadText' | 'type'>): number {
   const ofPayload = crc32(payloadText ?? '');
   return type === null ? ofPayload : crc32(type, ofPayload);

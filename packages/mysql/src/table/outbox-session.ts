@@ -6,6 +6,7 @@ import {
   type OrderedRows,
   type OutboxEvent,
   type Position,
+  type RowFingerprint,
   type RowReference,
   type ScannedRows,
   type TableSize,
@@ -48,8 +49,10 @@ import type { LongQueries } from '../connection/long-queries.js';
 import type { TransactionContext } from '../position/event.js';
 import { formatPoint } from '../position/position.js';
 import { RowMapper, textOrNull, type MappedColumn } from '../protocol/row-mapper.js';
-import { idLiteral, isSearchable } from '../protocol/values.js';
+import { isSearchable } from '../protocol/values.js';
 import { logEnd } from '../prune/log-end.js';
+import { amongIds } from './among-ids.js';
+import { fingerprintCell, fingerprintIn } from './fingerprint-cell.js';
 
 type Cells = readonly (Buffer | null)[];
 type Texts = [id: string, ...values: (string | null)[]];
@@ -97,8 +100,20 @@ export class MysqlOutboxSession implements OutboxSession {
 
   async rows(ids: readonly string[], keeps: KeepsRow): ReturnType<OutboxSession['rows']> {
     const found = new Map<string, (reference: RowReference) => OutboxEvent>();
-    await this.#byId([...this.#mapper.mapped.values()], ids, (id, cells) => {
+    // The id is the mapping's first column, and `#byId` selects it anyway.
+    await this.#byId([...this.#mapper.mapped.values()].slice(1), ids, (id, cells) => {
       if (keeps(id, rowBytes(cells))) found.set(id, (reference) => this.#event(cells, reference));
+    });
+    return found;
+  }
+
+  async fingerprints(ids: readonly string[]): Promise<Map<string, RowFingerprint>> {
+    const found = new Map<string, RowFingerprint>();
+    const cell = fingerprintCell(this.#connected);
+    if (cell === null) return found;
+    await this.#byId([{ name: this.#id.name, codec: { select: () => cell } }], ids, (id, cells) => {
+      const fingerprint = fingerprintIn(cells[1] ?? null);
+      if (fingerprint !== null) found.set(id, fingerprint);
     });
     return found;
   }
@@ -242,7 +257,7 @@ export class MysqlOutboxSession implements OutboxSession {
   #whereColumn(ids: readonly string[]): string {
     const type = this.#connected.table.columns[this.#id.index]?.type ?? '';
     if (!isSearchable(type)) return '';
-    return ` where ${quoteName(this.#id.name)} in (${ids.map(idLiteral(type)).join(', ')})`;
+    return ` where ${amongIds(quoteName(this.#id.name), type, ids)}`;
   }
 
   /** Visits the rows as they arrive. The id's cell precedes those of the columns. */
@@ -269,13 +284,14 @@ export class MysqlOutboxSession implements OutboxSession {
   }
 
   #event(cells: Cells, reference: RowReference): OutboxEvent {
-    const row = { get: (column: number) => cells[this.#mapper.needed.indexOf(column) + 1] };
+    const row = { get: (column: number) => cells[this.#mapper.needed.indexOf(column)] };
     return this.#mapper.fromQuery(row, contextOf(reference), reference.transaction.ordinal);
   }
 }
 
+/** The event takes its times from `recorded`, so none is parsed. */
 function contextOf({ position, transaction: recorded }: RowReference): TransactionContext {
-  return { id: recorded.id, timestamp: Date.parse(recorded.commitTime), recorded, position: () => position };
+  return { id: recorded.id, timestamp: NaN, recorded, position: () => position };
 }
 
 /** Explains why the server refused a query of the table. */

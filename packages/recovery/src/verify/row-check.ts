@@ -34,7 +34,7 @@ import type { OpenGap } from '../coverage/gaps.js';
 import { RecentEntries } from '../coverage/row-order.js';
 import type { RowCounts } from '../ledger/records.js';
 import { isSameRecord } from '../reuse/inserts.js';
-import { outdatedBy } from '../reuse/stops.js';
+import { hasReusedIds, outdatedBy } from '../reuse/stops.js';
 import type { CheckProgress } from './check-progress.js';
 import type { CheckedOffset, VerifyContext } from './context.js';
 
@@ -219,7 +219,9 @@ export class RowCheck {
       const owedAmong = this.#owedIn(step);
       for await (const { entries, rows } of readAhead(this.#withRows(stretch, onRecorded))) {
         const owed = new Set(owedAmong(entries));
-        const found = await kept(entries, step.span.id, () => this.#matching(entries, rows, owed));
+        const found = await kept(entries, step.span.id, async () =>
+          rows === 'identical' ? this.#keepAll(entries) : this.#matching(entries, rows, owed),
+        );
         if (!step.isTable) this.#recent.add(found);
         yield settled(found.filter((entry) => !owed.has(entry)));
       }
@@ -319,21 +321,42 @@ export class RowCheck {
     };
   }
 
-  /** The entries of a stretch with their rows. Those that an earlier process has checked come without rows. */
+  /**
+   * The entries of a stretch with their rows. Those that an earlier process has checked come without rows, and so do those whose rows
+   * are known to be identical.
+   */
   async *#withRows(
     stretch: Stretch,
     onRecorded: (ids: readonly string[]) => void,
-  ): AsyncGenerator<{ entries: readonly HistoryEntry[]; rows: readonly (OutboxEvent | null)[] }> {
+  ): AsyncGenerator<{
+    entries: readonly HistoryEntry[];
+    rows: readonly (OutboxEvent | null)[] | 'identical';
+  }> {
     let checked = this.counts.entries - this.#passed;
-    for await (const page of entriesOf(this.#timeline, stretch, { content: true })) {
+    for await (const page of readAhead(entriesOf(this.#timeline, stretch, { content: true }))) {
       onRecorded(page.map(({ id }) => id));
       const entries = page.filter(hasId);
       const passed = entries.splice(0, checked);
       checked -= passed.length;
       if (passed.length > 0) yield { entries: passed, rows: [] };
-      for await (const [rows, from] of rowPages(this.#context.outbox, entries))
-        yield { entries: entries.slice(from, from + rows.length), rows };
+      if (await this.#areIdentical(entries)) yield { entries, rows: 'identical' };
+      else
+        for await (const [rows, from] of rowPages(this.#context.outbox, entries))
+          yield { entries: entries.slice(from, from + rows.length), rows };
     }
+  }
+
+  /**
+   * Whether the server's fingerprints show that each record's row is there and identical to it, which saves reading the rows. Any
+   * other finding needs the rows themselves. After a reuse, even an identical row may be newer than its record.
+   */
+  async #areIdentical(records: readonly RememberedId[]): Promise<boolean> {
+    if (hasReusedIds(this.#timeline.notes)) return false;
+    const found = await this.#context.outbox.fingerprints?.(records.map(({ id }) => id));
+    return records.every((record) => {
+      const row = found?.get(record.id);
+      return row !== undefined && isIdentical(record, row);
+    });
   }
 
   async #matching(
@@ -361,6 +384,8 @@ export class RowCheck {
 
   async #matchingExpired(records: readonly RememberedId[]): Promise<readonly RememberedId[]> {
     const { outbox, history, pipeline } = this.#context;
+    if (records.every(({ stamp }) => stamp !== undefined) && (await this.#areIdentical(records)))
+      return this.#keepAll(records);
     const found: RememberedId[] = [];
     for await (const [rows, from] of rowsWithIds(
       outbox,
@@ -439,12 +464,21 @@ export class RowCheck {
     return own !== undefined && this.#timeline.isLost(own);
   }
 
+  #keepAll<Record extends RememberedId>(records: readonly Record[]): readonly Record[] {
+    for (const { id } of records) this.#keepId(id, true, true);
+    return records;
+  }
+
   #keep(row: OutboxEvent, isCertain: boolean): void {
+    this.#keepId(row.id, isCertain, !isUndeliverable(row));
+  }
+
+  #keepId(id: string, isCertain: boolean, isDeliverable: boolean): void {
     this.counts.kept += 1;
-    this.counts.oldest ??= row.id;
+    this.counts.oldest ??= id;
     // A repair could not deliver an undeliverable row either.
-    if (!isReusableId(row.id) || isUndeliverable(row)) return;
-    this.counts.firstKept ??= row.id;
+    if (!isReusableId(id) || !isDeliverable) return;
+    this.counts.firstKept ??= id;
     if (isCertain) this.counts.hasIdentical = true;
   }
 }

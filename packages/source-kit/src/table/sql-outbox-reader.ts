@@ -13,6 +13,7 @@ import {
   type OutboxEvent,
   type OutboxReader,
   type Position,
+  type RowFingerprint,
   type RowReference,
   type ScannedRows,
 } from '@strandline/core';
@@ -31,6 +32,7 @@ export interface OutboxSession extends StampedOutbox, Partial<HorizonOutbox> {
     keeps: KeepsRow,
   ): Promise<ReadonlyMap<string, (reference: RowReference) => OutboxEvent>>;
   remap(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]>;
+  readonly fingerprints?: OutboxReader['fingerprints'];
   hasRowsWithoutId(): Promise<boolean>;
   hasFirstRow?(): Promise<boolean>;
   /** May include ids that the server considers equal to a requested one. */
@@ -108,6 +110,11 @@ export class SqlOutboxReader implements OutboxReader, StampedOutbox, HorizonOutb
 
   remap(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]> {
     return this.#query((session) => session.remap(events));
+  }
+
+  async fingerprints(ids: readonly string[]): Promise<ReadonlyMap<string, RowFingerprint>> {
+    if (ids.length === 0) return new Map();
+    return this.#query(async (session) => (await session.fingerprints?.(ids)) ?? new Map());
   }
 
   hasRowsWithoutId(): Promise<boolean> {

@@ -28,6 +28,12 @@ export interface TableOrder {
 /** A row's values in the columns of an order, as text. */
 export type OrderValues = readonly (string | null)[];
 
+/** A row's key, and the checksum of its content as `HistoryEntry` has it. */
+export interface RowFingerprint {
+  readonly key: string;
+  readonly checksum: number;
+}
+
 /** Some rows of one table. A deleted row is left out. */
 export interface OrderedRows extends TableOrder {
   /** By id. */
@@ -98,6 +104,11 @@ export interface OutboxReader {
    * null where a mapped column is not among them.
    */
   remap?(events: readonly OutboxEvent[]): Promise<readonly (OutboxEvent | null)[]>;
+  /**
+   * By id, the key and the checksum that the events of these rows have, if the server can compute them faster than `read` maps the
+   * rows. Any row may be left out, and is then read. Takes some thousand ids.
+   */
+  fingerprints?(ids: readonly string[]): Promise<ReadonlyMap<string, RowFingerprint>>;
   /** Whether some row has no id. No scan lists such a row. */
   hasRowsWithoutId?(): Promise<boolean>;
   /** Whether the table is known to have the first row that its counter has numbered, or never to have had a row. */
