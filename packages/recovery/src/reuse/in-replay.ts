@@ -5,6 +5,7 @@ import {
   type LogReaderRequest,
   type OffsetSeed,
   type OutboxEvent,
+  type Position,
   type SourceStream,
 } from '@strandline/core';
 import {
@@ -57,11 +58,18 @@ export async function replayCheck(
   const [notes, saved] = [await HistoryNotes.read(lists, pipeline), await config.offsets.load(pipeline)];
   const isPassed = ({ position }: Pick<OutboxEvent, 'position'>): boolean =>
     isLogPosition(position) && recorded.some(({ through }) => compare(position, through) <= 0);
+  const isRecorded = (first: Position, last: Position): boolean =>
+    recorded.some(({ after, through }) => compare(last, through) <= 0 && compare(after, first) < 0);
+  // Comparing parses the positions, so a batch of the log is judged by its ends.
+  const areChecked = (events: readonly OutboxEvent[]): boolean => {
+    const [first, last] = [events[0], events.at(-1)];
+    if (first === undefined || last === undefined) return true;
+    return (
+      events.every(({ position }) => isLogPosition(position)) && isRecorded(first.position, last.position)
+    );
+  };
   const isChecked = ({ position }: OutboxEvent): boolean => {
-    if (isLogPosition(position))
-      return recorded.some(
-        ({ after, through }) => compare(position, through) <= 0 && compare(after, position) < 0,
-      );
+    if (isLogPosition(position)) return isRecorded(position, position);
     const place = decodePosition(position);
     return place.kind === 'repair' ? hasFinished(spans, place.plan) : place.kind !== 'older row';
   };
@@ -92,7 +100,7 @@ export async function replayCheck(
   const unwritten = (ids: ReadonlySet<string>): HistoryEntry[] => letters.filter(({ id }) => ids.has(id));
   const records = { pipeline, history, lists, notes, stream, spans: () => spans, unwritten };
   const onChanged = (): void => opening.doubts?.note(CHANGED_ROWS);
-  return new ReuseCheck({ ...records, config, seen, isChecked, isPassed, onChanged });
+  return new ReuseCheck({ ...records, config, seen, isChecked, areChecked, isPassed, onChanged });
 }
 
 /**

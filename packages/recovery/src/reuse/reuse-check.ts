@@ -58,6 +58,8 @@ export interface ReuseCheckParts extends Records {
   readonly seen: SeenIds;
   /** Only in a replay, which stores nothing. True for an event that the pipeline has checked. */
   readonly isChecked?: (event: OutboxEvent) => boolean;
+  /** A shortcut for `isChecked`, which may say false although it is true of each event of the batch. */
+  readonly areChecked?: (events: readonly OutboxEvent[]) => boolean;
   /** True for any other event that the pipeline will never read, and so never ask about. */
   readonly isPassed?: (event: OutboxEvent) => boolean;
   /** Only in a replay. Told of a row that differs from the recorded event, which the replay therefore lacks. */
@@ -101,11 +103,11 @@ export class ReuseCheck implements IdCheck {
   }
 
   mayBeReused(events: readonly OutboxEvent[]): boolean {
-    const { seen, isChecked } = this.#parts;
+    const { seen, isChecked, areChecked } = this.#parts;
     this.#batch = events;
     this.#suspects = null;
     let mayMove: boolean | undefined;
-    for (const event of events) {
+    for (const event of areChecked?.(events) === true ? [] : events) {
       const id = integerOf(event.id, event.table);
       if (id === null && (!(mayMove ??= this.#rowsMayMove) || isFromTable(event))) continue;
       if (isChecked?.(event) === true) continue;
