@@ -64,6 +64,7 @@ export async function rebuildRate(settings: ProjectionSettings): Promise<Figure[
       name: '  of the rate of all keys',
       unit: 'ratio',
       rounds: rates.map((rate) => rate / whole),
+      goal: { rule: '>=', bound: 0.5 },
     },
   ];
 }
