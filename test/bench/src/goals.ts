@@ -26,7 +26,7 @@ const atLeast = (bound: number): Goal => ({ rule: '>=', bound, isLimit: true });
 
 /** Limits against regressions. Each applies to the median of a figure's rounds, and staying within one is no achievement. */
 export const LIMITS = {
-  /** The rate with `shareTransactions`, times that of `inbox` without the option, with many keys and with four. */
+  /** The rate with `shareTransactions`, times that of `inbox` with one transaction of the ORM for each event, with many keys and with four. */
   sharedOfInbox: atLeast(3),
   /** The same, times the rate of the effect in a transaction of its own, with no inbox and no log. */
   sharedOfBare: atLeast(1),

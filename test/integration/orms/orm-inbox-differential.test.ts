@@ -1,6 +1,8 @@
-import { ormPackages, sourceKinds, testSeed } from '@strandline/test-kit';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { ormPackages, sourceKinds, testSeed, waitUntil, type DatabaseKind } from '@strandline/test-kit';
+import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { OrmConnection } from '../../../packages/handlers/src/inbox/orms/connection.js';
 import { readPage } from '../../docs/pages.js';
+import { CHAINING } from './chains/backlogs.js';
 import { clientsOn, hasHooks } from './differential/clients.js';
 import { Stage, type Outcome } from './differential/stage.js';
 import {
@@ -31,6 +33,12 @@ const ALLOWED: readonly AllowedDifference[] = [
   },
 ];
 
+const casesOn = (kind: DatabaseKind) =>
+  (Object.keys(PROFILES) as ProfileName[])
+    // MySQL has no lock timeout of ours, so the wait for a held row raises no error to catch.
+    .filter((profile) => kind === 'postgres' || !profile.startsWith('a held row in'))
+    .flatMap((profile) => Array.from({ length: WORKLOADS }, (_, n) => [profile, n] as const));
+
 test.each(ALLOWED)(
   'the guide has the section $heading, which lists a difference in $field',
   ({ heading }) => {
@@ -46,16 +54,11 @@ describe.each(sourceKinds.flatMap((kind) => clientsOn(kind).map((client) => [kin
 
     beforeAll(async () => {
       await ormPackages.install();
-      stages = [await Stage.create(kind, client, false), await Stage.create(kind, client, true)];
+      stages = [await Stage.create(kind, client, 'alone'), await Stage.create(kind, client, 'shared')];
       return async () => {
         for (const stage of stages) await stage[Symbol.asyncDispose]();
       };
     }, 900_000);
-
-    const cases = (Object.keys(PROFILES) as ProfileName[])
-      // MySQL has no lock timeout of ours, so the wait for a held row raises no error to catch.
-      .filter((profile) => kind === 'postgres' || !profile.startsWith('a held row in'))
-      .flatMap((profile) => Array.from({ length: WORKLOADS }, (_, n) => [profile, n] as const));
 
     // On MySQL a savepoint replaces any of its name, so Sequelize fails in this workload also without sharing.
     test.runIf(kind === 'postgres')(
@@ -63,12 +66,12 @@ describe.each(sourceKinds.flatMap((kind) => clientsOn(kind).map((client) => [kin
       async () => {
         for (const stage of stages) {
           const { outcome, hasShared } = await stage.run(NESTED_SAVEPOINTS);
-          expect([outcome.lists['a'], hasShared]).toEqual(['a1 a2 a3 ', stage.shareTransactions]);
+          expect([outcome.lists['a'], hasShared]).toEqual(['a1 a2 a3 ', stage.mode === 'shared']);
         }
       },
     );
 
-    test.each(cases)('of %s, workload %i', async (profile, n) => {
+    test.each(casesOn(kind))('of %s, workload %i', async (profile, n) => {
       const workload = generate(profile, testSeed + n);
       const [alone, shared] = await Promise.all([stages[0].run(workload), stages[1].run(workload)]);
       expect(
@@ -83,6 +86,35 @@ describe.each(sourceKinds.flatMap((kind) => clientsOn(kind).map((client) => [kin
       for (const { field } of excused) Object.assign(compared, { [field]: alone.outcome[field] });
       const { surprises, errors } = shared;
       expect(compared, JSON.stringify({ surprises, errors })).toEqual(alone.outcome);
+    });
+  },
+);
+
+describe.each(sourceKinds.flatMap((kind) => CHAINING.map((client) => [kind, client] as const)))(
+  '%s: chains through %s change no result',
+  (kind, client) => {
+    let stages: readonly [alone: Stage, chained: Stage];
+
+    beforeAll(async () => {
+      await ormPackages.install();
+      stages = [await Stage.create(kind, client, 'alone'), await Stage.create(kind, client, 'chained')];
+      const spy = vi.spyOn(OrmConnection.prototype, 'chain');
+      const hasChained = async (): Promise<boolean> => {
+        await stages[1].run(generate('hot rows', testSeed));
+        return spy.mock.results.some(({ value }) => value !== null);
+      };
+      await waitUntil('the inbox chains', hasChained, { deadlineMs: 60_000 });
+      spy.mockRestore();
+      return async () => {
+        for (const stage of stages) await stage[Symbol.asyncDispose]();
+      };
+    }, 900_000);
+
+    test.each(casesOn(kind))('of %s, workload %i', async (profile, n) => {
+      const workload = generate(profile, testSeed + n);
+      const [alone, chained] = await Promise.all([stages[0].run(workload), stages[1].run(workload)]);
+      expect(alone.outcome.failed).toEqual(plannedFailures(workload));
+      expect(chained).toEqual(alone);
     });
   },
 );

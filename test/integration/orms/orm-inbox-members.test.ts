@@ -5,7 +5,7 @@ import mysql from 'mysql2/promise';
 import { inbox, type InboxAdapter } from 'strandline';
 import { runPipeline } from 'strandline/testing';
 import { beforeAll, beforeEach, expect, test, vi } from 'vitest';
-import { ORMS } from '../../../packages/handlers/src/inbox/orms/libraries/recognize.js';
+import { libraryOf, ORMS } from '../../../packages/handlers/src/inbox/orms/libraries/recognize.js';
 import { mysql2Adapter, unitOfWork } from '../shared/inbox-adapters.js';
 import type { Handle, InboxDatabase } from '../shared/inbox-database.js';
 import { createDatabase, dropDatabase, openApp, type OrmApp, type Tx } from './outbox-libraries/orm-apps.js';
@@ -27,6 +27,7 @@ const CASES: [string, Orm, string, boolean][] = [
 ];
 /** Version 4 of Postgres.js lacks `canceller`, and promises/inbox-commit has an adapter whose connection cannot be found. */
 const OTHERS = ['_engineConfig', 'stream', 'canceller', 'lib/connection.js'];
+const OF_FENCE = ['_originalClient', '_createItxClient', '_createPrismaPromise', '_request'];
 
 const originals = new WeakMap<object, object>();
 
@@ -89,7 +90,9 @@ beforeEach(async () => {
 
 test('each private member has a case', () => {
   const members = ORMS.flatMap(({ privateMembers }) => Object.keys(privateMembers));
-  expect([...CASES.map(([, , member]) => member), ...OTHERS]).toEqual(expect.arrayContaining(members));
+  expect([...CASES.map(([, , member]) => member), ...OTHERS, ...OF_FENCE]).toEqual(
+    expect.arrayContaining(members),
+  );
 });
 
 /** The adapter's write at the commit fails once. Returns the codes of the failures, and the rows. */
@@ -127,6 +130,19 @@ test('Prisma without _engineConfig is guarded as if it used Accelerate', async (
     await runPipeline({ handle }, [{ key: 'k' }]);
   }
   expect(found).toEqual([expect.stringContaining('NO_CHAIN'), expect.stringContaining('RELEASE')]);
+});
+
+test.each(OF_FENCE)('Prisma without %s has no fence, and so no chain', async (member) => {
+  await using app = await openApp('prisma', db.url);
+  const gate = { check: () => undefined, track: (operation: Promise<unknown>) => operation };
+  const hide = <T extends object>(owner: T): T =>
+    new Proxy(owner, { get: (target, name) => (name === member ? undefined : Reflect.get(target, name)) });
+  const [whole, lacking] = [libraryOf(app.client), libraryOf(hide(app.client))];
+  const views: unknown[] = [];
+  await whole?.transaction(
+    async (tx) => void views.push(whole.fence?.(tx, gate), lacking?.fence?.(hide(tx as object), gate)),
+  );
+  expect(views.map((view) => view === null)).toEqual([false, true]);
 });
 
 test('Drizzle without $client warns that its pool is unchecked', async () => {

@@ -14,6 +14,7 @@ import {
   type Handle,
   type InboxDatabase,
 } from '../shared/inbox-database.js';
+import { Backlogs, CHAINING } from './chains/backlogs.js';
 import {
   createDatabase,
   dropDatabase,
@@ -113,6 +114,35 @@ describe.each(CASES)('%s: an inbox on %s', (kind, _name, { end, orm, edit }) => 
     for (const _ of [1, 2]) await app.handle(event, retry);
     expect(await rows()).toEqual([7]);
   });
+
+  const chaining = CHAINING.find((name) => name === orm);
+
+  test.runIf(chaining !== undefined)(
+    "a backlog is chained, and a late query misses the next event's transaction",
+    async () => {
+      await using stage = await Backlogs.open(chaining ?? 'prisma', db, { packages: ormReleases[end], edit });
+      const result = await stage.count({
+        events: 30,
+        keys: 3,
+        async effect({ n, run, tx, notes, shared }) {
+          const late = shared.get(n - 3) as (() => unknown) | undefined;
+          if (late !== undefined)
+            notes.push(
+              await Promise.try(late).then(
+                () => 'sent',
+                () => 'refused',
+              ),
+            );
+          shared.set(n, stage.build(tx, run));
+        },
+      });
+      expect([result.rows, new Set(result.notes), result.begins < 20]).toEqual([
+        stage.once(30),
+        new Set(['refused']),
+        true,
+      ]);
+    },
+  );
 
   test('an effect that fails after a write leaves nothing, and the application gets its connection back', async () => {
     await using small = await open({ connections: 1 });

@@ -22,6 +22,8 @@ export type SessionKind = 'replication' | 'sql' | 'all';
  * they are gone, and nobody gets through (`cut`); and slow (`delay`).
  */
 export class TcpProxy implements AsyncDisposable {
+  /** Is called with each chunk from a client. If it returns true, the server gets that, and the connection is cut before its answer. */
+  onRequest: ((chunk: Buffer) => boolean) | null = null;
   readonly #target: URL;
   readonly #rewrite: Rewrite;
   readonly #server: Server;
@@ -179,6 +181,10 @@ export class TcpProxy implements AsyncDisposable {
     client.on('data', (command: Buffer) => {
       depth = this.#roundTrips + 1;
       pair.isReplication ||= isBinlogDump(command);
+      if (this.onRequest?.(command) === true)
+        server.prependOnceListener('data', () => {
+          this.#end(pair);
+        });
     });
     const forward = (from: Socket, to: Socket): void => {
       const wire = new Wire(() => this.#delayMs);

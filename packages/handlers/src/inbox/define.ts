@@ -94,7 +94,7 @@ export function inbox<Tx>(
     const paced = sharing?.handle(event, ctx);
     if (paced) return paced;
     if (Array.isArray(event)) return Promise.reject(givenBatchError());
-    if (ctx.fail === undefined) return opened.run([event], ctx, (tx) => effect(tx, event, ctx));
+    if (ctx.fail === undefined) return opened.run([event], ctx, (tx) => effect(tx, event, ctx), true);
     // As a route in a batch, the effect can report its event. The record must not commit then, or the retry would skip it.
     return runBatch(opened, [event], ctx, (tx, _, observed) => effect(tx, event, observed));
   };
@@ -177,13 +177,14 @@ function open<Tx>(
     database.listen,
     watch === null || orm !== null ? undefined : (): (() => void) => ServerWatch.listen(known),
   ]);
+  const opened = new Inbox(database, valid, watch, known, effect);
   const parts: HandlerParts = {
     async open(request): Promise<void> {
       listeners.open(request);
       await orm?.start(request);
     },
     // The client stays open, because it belongs to the application.
-    close: () => Promise.resolve().then(listeners.close),
+    close: () => opened.endChains().then(listeners.close),
     async diagnose(): Promise<readonly Finding[]> {
       const table = await database.table();
       const facts = { ...(await table.inspect(valid.create)), user: (await sessionOf(table)).user };
@@ -197,7 +198,7 @@ function open<Tx>(
     },
     ...{ [INBOX_NEEDS]: async () => [await inboxNeeds(await database.table(), valid.create)] },
   };
-  return { opened: new Inbox(database, valid, watch, known, effect), parts, listeners, database, valid };
+  return { opened, parts, listeners, database, valid };
 }
 
 function checkEffect(effect: unknown): asserts effect is object {

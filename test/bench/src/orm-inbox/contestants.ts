@@ -34,6 +34,7 @@ export async function startContestant(
 ): Promise<Contestant> {
   switch (settings.contestant) {
     case 'inbox':
+    case 'unchained':
     case 'shared':
       return startPipeline(settings, orm, admin, ledger);
     case 'bare':
@@ -71,17 +72,18 @@ async function startPipeline(
   admin: AdminSession,
   ledger: Ledger,
 ): Promise<Contestant> {
+  const handle = inbox(
+    orm.client as InboxAdapter<unknown>,
+    (tx, { key, payloadText }) => orm.apply(tx, effectOf(key, payloadText ?? '')),
+    { connections: POOL, shareTransactions: settings.contestant === 'shared' },
+  );
   const pipeline = definePipeline({
     name: settings.reader,
     source: DRIVERS[settings.database].source(settings),
     offsets: offsetsFor(settings.offsets),
     ...GENERATED,
     log: QUIET,
-    handle: inbox(
-      orm.client as InboxAdapter<unknown>,
-      (tx, { key, payloadText }) => orm.apply(tx, effectOf(key, payloadText ?? '')),
-      { connections: POOL, shareTransactions: settings.contestant === 'shared' },
-    ),
+    handle: settings.contestant === 'unchained' ? (event, ctx): Promise<void> => handle(event, ctx) : handle,
     async onReplayStart() {
       await admin.query('delete from totals where k >= 0');
     },

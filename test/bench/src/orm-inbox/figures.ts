@@ -7,6 +7,7 @@ import type { Drain, Results } from './results.js';
 
 const TITLES: Readonly<Record<ContestantName, string>> = {
   inbox: '`inbox`',
+  unchained: '`inbox` without chains',
   shared: 'with `shareTransactions`',
   bare: 'the bare effect',
   loop: 'the bare effect, 100 in a transaction',
@@ -27,10 +28,18 @@ export function figuresOf(
     roundsOf(contestant)
       .map((results) => results[workload])
       .filter((result) => result !== undefined);
-  const compared = (title: string, kind: BacklogKind, goal: Goal): Figure[] => [
+  const compared = (title: string, kind: BacklogKind, goal?: Goal): Figure[] => [
     ...rateOf(`${orm}, ${title}: ${TITLES.inbox}`, of('inbox', kind)),
     ...rateOf(`${orm}, ${title}: ${TITLES.shared}`, of('shared', kind)),
     ratioOf('times `inbox`', of('shared', kind), of('inbox', kind), goal),
+    ...rateOf(`${orm}, ${title}: ${TITLES.unchained}`, of('unchained', kind)),
+    ratioOf('`inbox`, times that', of('inbox', kind), of('unchained', kind)),
+    ratioOf(
+      'shared transactions, times that',
+      of('shared', kind),
+      of('unchained', kind),
+      LIMITS.sharedOfInbox,
+    ),
   ];
   const [live, rebuilds] = [of('shared', 'many-keys'), of('shared', 'rebuild')];
   const peer = (contestant: ContestantName, goal?: Goal): Figure[] => [
@@ -62,7 +71,7 @@ export function figuresOf(
     },
   ];
   const figures: Figure[] = [
-    ...compared('many keys', 'many-keys', LIMITS.sharedOfInbox),
+    ...compared('many keys', 'many-keys'),
     ...peer('bare', LIMITS.sharedOfBare),
     ...peer('skip-locked', LIMITS.sharedOfSkipLocked),
     ofWorker('many-keys', INBOX_GOALS[database === 'postgres' ? 'postgres' : 'mysql']),
@@ -70,7 +79,7 @@ export function figuresOf(
     ...distant('inbox'),
     ...distant('skip-locked'),
     ofWorker('distant', INBOX_GOALS.distant),
-    ...compared('four hot keys', 'hot-keys', LIMITS.sharedOfInbox),
+    ...compared('four hot keys', 'hot-keys'),
     ...compared('ten hot rows', 'hot-rows', LIMITS.sharedOnHotRows),
     ...rateOf(`${orm}, a rebuild: ${TITLES.shared}`, rebuilds),
     ratioOf('of the live rate', rebuilds, live, LIMITS.sharedRebuild),
@@ -79,7 +88,7 @@ export function figuresOf(
       rebuilds.map(({ wholeRate }) => ({ rate: wholeRate })),
       live,
     ),
-    ...(['inbox', 'shared', 'skip-locked', 'graphile-worker'] as const).flatMap(latency),
+    ...(['inbox', 'unchained', 'shared', 'skip-locked', 'graphile-worker'] as const).flatMap(latency),
   ];
   return figures.filter(({ rounds }) => rounds.length > 0);
 }
@@ -91,7 +100,7 @@ function rateOf(name: string, drains: readonly Drain[]): Figure[] {
     { name: '  events', unit: 'count', rounds: all('events'), isDetail: true },
     { name: '  processor time', unit: 'µs/event', rounds: all('cpu'), isDetail: true },
     {
-      name: "  events in an ORM's transaction",
+      name: '  events in a transaction',
       unit: 'count',
       rounds: all('perTransaction'),
       isDetail: true,

@@ -12,6 +12,7 @@ export type Workload = BacklogKind | 'rebuild' | 'latency' | 'distant';
  */
 const WORKLOADS = {
   inbox: ['many-keys', 'latency', 'hot-keys', 'hot-rows', 'distant'],
+  unchained: ['many-keys', 'latency', 'hot-keys'],
   shared: ['many-keys', 'rebuild', 'latency', 'hot-keys', 'hot-rows'],
   bare: ['many-keys'],
   loop: ['many-keys'],

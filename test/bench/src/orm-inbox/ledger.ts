@@ -8,9 +8,9 @@ export interface Effect {
 }
 
 interface Run {
-  /** The ORM's. It may hold any number of the database's transactions. */
+  /** The object that the effect was given. Each event of a chain has its own. */
   readonly transaction: object;
-  /** The key's previous event was still uncommitted in another of the ORM's transactions. */
+  /** The key's previous event was still uncommitted in another transaction. */
   readonly overlaps: boolean;
 }
 
@@ -32,7 +32,7 @@ export class Ledger {
   /** The transaction of the latest commit, unless an effect has run since. */
   #committing: object | null = null;
   #fault: string | null = null;
-  /** These count from the last `mark()`. `runs` includes the effects that were rolled back, and `transactions` are the ORM's. */
+  /** These count from the last `mark()`. `runs` includes the effects that were rolled back. */
   counts = { runs: 0, committed: 0, transactions: 0, firstRunAt: NaN, lastCommitAt: NaN };
 
   /** The moment of each effect's commit, from the last `mark()`. */

@@ -186,6 +186,10 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     file: 'integration/orms/orm-inbox-app',
     tests: ["on postgres prisma: with init's config"],
   },
+  "an ORM's chain": {
+    file: 'integration/orms/orm-inbox-chains',
+    tests: ['postgres: a chain on prisma an effect that', 'mysql: a chain on drizzle an effect that'],
+  },
   "an inbox's environment": {
     file: 'integration/stores/inbox-environments',
     tests: [

@@ -45,6 +45,7 @@ export interface PooledConnection {
  * One connection of the application's pool or ORM, for one transaction at a time:
  *
  *     idle ──record──► in a transaction ──commit or rollback──► idle ──restore, release──► back in the pool
+ *     in a transaction ──chain──► another `InboxConnection` has the connection, and is idle
  *     any state, when the connection's state is unknown ──destroy or abandon──► closed
  */
 export interface InboxConnection<Tx> {
@@ -52,7 +53,7 @@ export interface InboxConnection<Tx> {
   readonly pooled: PooledConnection | null;
   /** Names the server and its start time, once `record` has returned. Null if that is unknown. */
   readonly server: string | null;
-  /** Whether a setting of the connection was changed. */
+  /** Whether a setting of the connection was changed, or an ORM's transaction holds it for a chain. */
   readonly needsRestore: boolean;
   /**
    * Begins the transaction and inserts the missing rows of `records` and `also`. Waits for open transactions that have
@@ -81,6 +82,8 @@ export interface InboxConnection<Tx> {
    * the outcome of the commit is unknown.
    */
   commit(): Promise<void>;
+  /** To be called when the effect has ended. Null if this transaction must end with `commit`. */
+  chain?(): Chain<Tx> | null;
   /**
    * Follows a `commit` that cannot tell its own outcome. It needs no turn, because it has a connection only for a moment.
    * @throws `INBOX_ROLLED_BACK`
@@ -98,6 +101,18 @@ export interface InboxConnection<Tx> {
   destroy(): void;
   /** Ends the transaction while a statement may be running. That fails, and is ended on the server too. */
   abandon(): Abandonment;
+}
+
+/** Ends a transaction in place of `commit`, and keeps its connection for another. */
+export interface Chain<Tx> {
+  /** Whether the next transaction's records can be sent with the commit. */
+  readonly takesRecords: boolean;
+  /**
+   * @param next records that are expected to be new. The returned connection has them, so its `record` sends nothing.
+   * @returns null if the transaction has committed, but the records were refused. The connection is then released.
+   * @throws as `InboxConnection.commit`
+   */
+  commit(next: InboxRecords | null, ctx: HandlerContext): Promise<InboxConnection<Tx> | null>;
 }
 
 export interface Shared {
@@ -162,6 +177,8 @@ export interface Database<Tx> {
   readonly waiting: number;
   /** Whether one connection is kept free even if the pool is small. */
   readonly needsSpare: boolean;
+  /** Whether its connections may offer a `chain`. Reading it can start the trial that finds that out. */
+  readonly mayChain?: boolean;
   /** Finds the table, or the place for it. Changes nothing. */
   table(): Promise<InboxTable>;
   readonly listen?: Listen | undefined;

@@ -6,58 +6,33 @@ import {
   type HandlerContext,
   type OutboxEvent,
 } from '@strandline/core';
+import { within } from '@strandline/core/timing';
 import { isContention, messageOf } from '@strandline/sql';
 import { AbandonedTransactions } from './abandoned.js';
 import { AbortWatch, isTimeout } from './abort-watch.js';
 import { Allowances } from './allowances.js';
+import { Chains, type Waiting } from './chains.js';
 import { Claims } from './claims.js';
-import {
-  without,
-  type Database,
-  type InboxConnection,
-  type OpenTransaction,
-  type InboxRecords,
-} from './database.js';
+import type { Database, InboxConnection, OpenTransaction } from './database.js';
 import { DatabaseBackoff } from './database-backoff.js';
-import { digestsOf, sortedDistinct } from './digests.js';
 import { errorKind } from './driver-errors.js';
 import { InboxEndedError, MISSING_GRANTS, poolExhaustedError } from './errors.js';
 import { HeldClaims } from './held-claims.js';
 import type { ValidOptions } from './options.js';
-import { unrecorded, withOrigins, type EventDigests } from './origins.js';
 import { isRefusedCommit } from './postgres-guard.js';
 import { Pruner } from './pruner.js';
-import { refuseSameName, type Passed } from './same-name.js';
+import { Recorder, type EventRecords, type Lacking, type Plan, type Recorded } from './recorder.js';
+import { refuseSameName } from './same-name.js';
 import type { ServerWatch } from './server-watch.js';
 import { LastingRecords } from './lasting-records.js';
 import { Leases, type Lease } from './leases.js';
 import { Turns, type Turn } from './turns.js';
-import type { Requirement, WitnessCheck } from './witness-check.js';
+import type { WitnessCheck } from './witness-check.js';
 
 /** The events of an unfinished insert whose records are looked at. */
 const MAX_LOOKED_AT = 100;
-
-/** What a transaction has found of its events. */
-interface Recorded extends Pick<OpenTransaction, 'unrecordFrom'> {
-  /** The events that were not recorded before, in order. */
-  readonly fresh: readonly OutboxEvent[];
-  readonly passed: Passed;
-  /** Gives the pipeline the transaction's witness. */
-  readonly committed: () => void;
-}
-
-/** A transaction has not found these witnesses. */
-interface Lacking {
-  readonly lacking: readonly string[];
-}
-
-/** The records of some events, and the digests of each event. The live ones are those that a rebuild inserts as well. */
-interface EventRecords {
-  readonly records: ReturnType<typeof recordsOf>;
-  readonly digests: readonly EventDigests[];
-  readonly live: InboxRecords | undefined;
-  readonly liveDigests: readonly EventDigests[];
-}
+/** Milliseconds for which a stop waits until the chains have ended. Their server may be gone. */
+const DRAIN_WAIT = 1_000;
 
 /** Commits an effect and the records of its events in one transaction. */
 export class Inbox<Tx> {
@@ -65,8 +40,9 @@ export class Inbox<Tx> {
   readonly #database: Database<Tx>;
   readonly #claims: HeldClaims;
   readonly #name: string | null;
-  readonly #keep: number;
+  readonly #recorder: Recorder;
   readonly #leases: Leases<Tx>;
+  readonly #chains: Chains<Tx, Plan>;
   readonly #turns: Turns;
   readonly #pruner: Pruner;
   readonly #watch: ServerWatch | null;
@@ -92,8 +68,9 @@ export class Inbox<Tx> {
     this.#witnesses = this.lasting.witnesses;
     this.#database = database;
     this.#name = name;
-    this.#keep = keep;
+    this.#recorder = new Recorder(database, options, this.#claims, this.lasting);
     this.#leases = new Leases(database);
+    this.#chains = new Chains(database);
     this.#turns = Turns.of(pool, database.size, database.needsSpare);
     this.#pruner = new Pruner(keep);
   }
@@ -107,17 +84,30 @@ export class Inbox<Tx> {
     return this.#abandoned.has(event);
   }
 
+  /** The application may close its client next. */
+  async endChains(): Promise<void> {
+    await within(DRAIN_WAIT, this.#chains.leases.drain());
+  }
+
   /**
    * Runs the effect for the events that are not recorded yet. Errors of the effect and of the server, deadlocks included,
    * are passed on unchanged: the pipeline's retry policy decides, because the effect may have done more than SQL. The
    * events are deferred instead if the database is read-only, or fails before the effect has begun, and while an abandoned
    * transaction keeps their records locked.
+   *
+   * @param mayChain whether the transaction may follow or precede another in one transaction of the ORM
    */
   async run(
     events: readonly OutboxEvent[],
     ctx: HandlerContext,
     effect: (tx: Tx, events: readonly OutboxEvent[], open: OpenTransaction) => unknown,
+    mayChain = false,
   ): Promise<void> {
+    const admission = mayChain && this.#chains.admits(ctx);
+    const waiting =
+      admission !== false && (await admission)
+        ? this.#chains.waiting(() => this.#planNow(events, ctx))
+        : null;
     const isLastingReplay = this.lasting.isUsedBy(ctx);
     if (isLastingReplay) await this.lasting.refuseHidden(events, ctx);
     this.#watch?.check(ctx, null);
@@ -126,11 +116,23 @@ export class Inbox<Tx> {
     let turn: Turn | undefined;
     try {
       if (events.some(this.#abandoned.has)) await this.#abandoned.waitFor(events, ctx, abort);
-      turn = this.#turns.take();
-      const { lease, fresh, passed, unrecordFrom, committed } = await this.#begin(events, ctx, abort, turn);
+      const own = (turn = this.#turns.take(waiting));
+      const { lease, fresh, passed, unrecordFrom, committed } = await this.#begin(
+        events,
+        ctx,
+        abort,
+        turn,
+        waiting,
+      );
       const { connection } = lease;
       const open = { abort, connection, unrecordFrom };
-      await this.#apply(connection, events, fresh, (tx) => effect(tx, fresh, open), ctx, abort, turn);
+      this.#chains.recorded(fresh.length === events.length);
+      const steps = {
+        effect: (tx: Tx): unknown => effect(tx, fresh, open),
+        commit: (): Promise<void> =>
+          waiting === null ? connection.commit() : this.#chains.commit(lease, own, ctx),
+      };
+      await this.#apply(connection, events, fresh, steps, ctx, abort, turn);
       if (connection.confirm !== undefined) {
         turn.end();
         await connection.confirm(ctx).catch((error: unknown) => {
@@ -161,27 +163,32 @@ export class Inbox<Tx> {
     ctx: HandlerContext,
     abort: AbortWatch,
     turn: Turn,
+    waiting: Waiting<Tx, Plan> | null,
   ): Promise<Recorded & { lease: Lease<Tx> }> {
     const { ready } = turn;
     const call = callRecordOf(ctx);
+    const leases = waiting === null ? this.#leases : this.#chains.leases;
     try {
       call?.setQueued?.(true);
-      if (ready !== null) await abort.wait(() => ready);
-      if (this.#prepared !== true) await abort.wait(() => this.#prepare());
-      const claim = this.#claims.missingFor(ctx);
-      if (claim !== null) await abort.wait(claim);
-      const own = this.#recordsFor(events, ctx);
-      const identify = this.#witnesses?.missingFor(own.records.inbox, ctx);
-      if (identify) await abort.wait(identify);
-      for (;;) {
-        const lease = await abort.wait(
-          () => this.#leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
-          (late) => void this.#leases.release(late.connection),
+      if (ready !== null)
+        await abort.wait(
+          () => ready,
+          () => waiting?.begun && void leases.releaseAside(waiting.begun.lease.connection),
         );
+      let begun = waiting?.begun ?? null;
+      const own = begun?.plan.own ?? (await this.#prepareCall(events, ctx, abort));
+      for (; ; begun = null) {
+        const lease =
+          begun?.lease ??
+          (await abort.wait(
+            () => leases.open(({ pooled }) => (pooled && this.#watch?.isStale(ctx, pooled)) ?? false),
+            (late) => void leases.release(late.connection),
+          ));
         call?.setQueued?.(false);
-        const required = this.#witnesses?.required(own.records.inbox, events, ctx) ?? null;
+        const plan = begun?.plan ?? this.#recorder.plan(events, own, ctx);
+        const { required } = plan;
         const insert = (): Promise<Recorded | Lacking> =>
-          this.#insertRecords(lease.connection, events, own, required, ctx);
+          this.#recorder.insert(lease.connection, events, plan, ctx);
         const recorded = await this.#record(lease.connection, events, insert, ctx, abort, turn);
         if (!('lacking' in recorded)) return { lease, ...recorded };
         await this.#leases.rollBackAndRelease(lease.connection, undefined);
@@ -199,6 +206,29 @@ export class Inbox<Tx> {
     }
   }
 
+  /** Does what must precede a call's transaction. */
+  async #prepareCall(
+    events: readonly OutboxEvent[],
+    ctx: HandlerContext,
+    abort: AbortWatch,
+  ): Promise<EventRecords> {
+    if (this.#prepared !== true) await abort.wait(() => this.#prepare());
+    const claim = this.#claims.missingFor(ctx);
+    if (claim !== null) await abort.wait(claim);
+    const own = this.#recorder.recordsFor(events, ctx);
+    const identify = this.#witnesses?.missingFor(own.records.inbox, ctx);
+    if (identify) await abort.wait(identify);
+    return own;
+  }
+
+  /** Null if `#prepareCall` would have to wait, and in a rebuild, whose live records usually exist. */
+  #planNow(events: readonly OutboxEvent[], ctx: HandlerContext): Plan | null {
+    if (this.#prepared !== true || this.#claims.missingFor(ctx) !== null) return null;
+    const own = this.#recorder.recordsFor(events, ctx);
+    if (own.live !== undefined || this.#witnesses?.missingFor(own.records.inbox, ctx)) return null;
+    return this.#recorder.plan(events, own, ctx);
+  }
+
   /**
    * Runs the effect and commits. An abort during the effect frees the transaction and its connection at once, since the effect
    * may be waiting for just that. The call still lasts until the effect ends, so that its key gets no second call. The
@@ -210,7 +240,7 @@ export class Inbox<Tx> {
     connection: InboxConnection<Tx>,
     events: readonly OutboxEvent[],
     fresh: readonly OutboxEvent[],
-    effect: (tx: Tx) => unknown,
+    { effect, commit }: { readonly effect: (tx: Tx) => unknown; readonly commit: () => Promise<void> },
     ctx: HandlerContext,
     abort: AbortWatch,
     turn: Turn,
@@ -226,7 +256,7 @@ export class Inbox<Tx> {
       abort.throwIfAborted();
       if (fresh.length > 0) await connection.run(effect);
       abort.listen(null);
-      if (outcome.abandoned === undefined) await connection.commit();
+      if (outcome.abandoned === undefined) await commit();
     } catch (error) {
       abort.listen(null);
       if (outcome.abandoned === undefined) throw await this.#rollBack(connection, error, ctx);
@@ -250,7 +280,7 @@ export class Inbox<Tx> {
   ): void {
     const { ended, awaitsEffect } = connection.abandon();
     const sample = fresh?.slice(0, 1) ?? events.slice(0, MAX_LOOKED_AT);
-    const { records } = this.#recordsFor(sample, ctx);
+    const { records } = this.#recorder.recordsFor(sample, ctx);
     const isLocked = async (): Promise<boolean> => {
       try {
         if (sample.length > 0) await this.#database.tryLock(records);
@@ -328,74 +358,6 @@ export class Inbox<Tx> {
     return outcome === 'read-only' ? this.#backoff.refused(error, ctx) : error;
   }
 
-  /** A rebuild has its own records for each run, and so has a replay to another handler, unless the inbox has a `name`. */
-  #recordsFor(events: readonly OutboxEvent[], ctx: HandlerContext): EventRecords {
-    const isLasting = this.lasting.isUsedBy(ctx);
-    const run = isLasting ? null : ctx.replayRun;
-    const call = callRecordOf(ctx);
-    const server = call?.outboxServer ?? null;
-    const digests = withOrigins(events, digestsOf(events, run?.id), server);
-    // Live events that were waiting during a rebuild must not be applied on top of it.
-    const rebuilds = run ? (this.#name ?? run.rebuilds) : null;
-    const liveDigests = rebuilds === null ? [] : withOrigins(events, digestsOf(events), server);
-    const live = rebuilds === null ? undefined : recordsOf(this.#claims.nameFor(ctx, rebuilds), liveDigests);
-    // The live pipeline can continue the run of a rebuild, so its records are under that pipeline's name.
-    const name =
-      (run?.isRebuild === true ? rebuilds : null) ??
-      this.#name ??
-      (isLasting ? call?.eventsOf : null) ??
-      ctx.pipeline;
-    const records = recordsOf(this.#claims.nameFor(ctx, name), digests);
-    return { records, digests, live, liveDigests };
-  }
-
-  async #insertRecords(
-    connection: InboxConnection<Tx>,
-    events: readonly OutboxEvent[],
-    { records, digests, live, liveDigests }: EventRecords,
-    required: Requirement | null,
-    ctx: HandlerContext,
-  ): Promise<Recorded | Lacking> {
-    const { digests: witnesses = [], lead = 0 } = required ?? {};
-    const found = await connection.record({ ...records, witnesses, lead }, live, ctx);
-    const { existing, existingAlso, related, lacking } = found;
-    if (lacking.length > 0) return { lacking };
-    const ignored = required && (await this.lasting.ignoredOf(events));
-    let fresh = events;
-    let kept = events.length;
-    const committed = (): void => {
-      if (required === null) return;
-      const withEffects = new Set(events.slice(0, kept).filter((event) => ignored?.has(event) !== true));
-      this.#witnesses?.committed(required, { ...found, events, digests, fresh, withEffects }, ctx);
-    };
-    const unrecordFrom = async (event: OutboxEvent): Promise<void> => {
-      kept = events.indexOf(event);
-      await unrecord(connection, records, existing, digests.slice(0, kept));
-      if (live !== undefined) await unrecord(connection, live, existingAlso, liveDigests.slice(0, kept));
-    };
-    const passed = { database: this.#database, inbox: records.inbox, digests: records.digests, skipped: [] };
-    if (existing.length === 0 && !records.hasRepeats) return { fresh, passed, unrecordFrom, committed };
-    const onDoubt = ({ table, id }: OutboxEvent): void => {
-      ctx.log.warn(
-        {
-          table,
-          id,
-          ...warning(
-            'INBOX_CONFIG',
-            "If the ids have started over, rebuild the event's key. Otherwise correct the clock of the inbox's server.",
-          ),
-        },
-        "Skipped an event that is newer than an earlier release's record of its id. Either the inbox's clock is behind, or the ids have started over.",
-      );
-    };
-    fresh = unrecorded(events, digests, existing, related, { keep: this.#keep, onDoubt });
-    const applied = new Set<OutboxEvent | undefined>(fresh);
-    const skipped = digests.flatMap(({ id, origin }, index) =>
-      applied.has(events[index]) ? [] : (origin ?? id),
-    );
-    return { fresh, passed: { ...passed, skipped }, unrecordFrom, committed };
-  }
-
   #logSkipped(events: readonly OutboxEvent[], fresh: ReadonlySet<OutboxEvent>, ctx: HandlerContext): void {
     const ids = events.filter((event) => !fresh.has(event)).map(({ id }) => id);
     ctx.log.debug({ ids }, 'Skipped events that the inbox has already recorded.');
@@ -415,29 +377,4 @@ export class Inbox<Tx> {
       throw error;
     }
   }
-}
-
-/** Deletes the records that the transaction has inserted, except those of the kept events. Two events can have one record. */
-async function unrecord(
-  connection: InboxConnection<unknown>,
-  { inbox, digests: all }: InboxRecords,
-  existing: readonly string[],
-  kept: readonly EventDigests[],
-): Promise<void> {
-  const digests = without(all, [...existing, ...recordsOf(inbox, kept).digests]);
-  if (digests.length > 0) await connection.unrecord({ inbox, digests });
-}
-
-/** `hasRepeats`: two of the events have the same id. */
-function recordsOf(
-  inbox: string,
-  events: readonly EventDigests[],
-): InboxRecords & { readonly hasRepeats: boolean } {
-  const all: string[] = [];
-  for (const { id, origin } of events) {
-    all.push(id);
-    if (origin !== null) all.push(origin);
-  }
-  const digests = sortedDistinct(all);
-  return { inbox, digests, hasRepeats: digests.length < all.length };
 }

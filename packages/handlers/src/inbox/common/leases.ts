@@ -21,6 +21,7 @@ export class Leases<Tx> {
   #isSweepScheduled = false;
   /** Connections that are being restored. The call that follows each may wait for it, which must not end further leases. */
   #returning = 0;
+  readonly #releases = new Set<Promise<void>>();
 
   constructor(database: Database<Tx>) {
     this.#database = database;
@@ -44,7 +45,7 @@ export class Leases<Tx> {
     if (!lease.connection.needsRestore) lease.connection.release();
     else if (this.#database.waiting > this.#returning && performance.now() > lease.expiresAt)
       void this.release(lease.connection);
-    else this.#keep(lease);
+    else this.keep(lease);
   }
 
   /** Never rejects: a connection that cannot be restored, or whose `lastUse` fails, is closed. */
@@ -77,13 +78,30 @@ export class Leases<Tx> {
     return outcome;
   }
 
-  #keep(lease: Lease<Tx>): void {
+  keep(lease: Lease<Tx>): void {
     this.#idle.push(lease);
     if (this.#isSweepScheduled) return;
     this.#isSweepScheduled = true;
     setImmediate(() => {
       this.#isSweepScheduled = false;
-      for (const { connection } of this.#idle.splice(0)) void this.release(connection);
+      this.#sweep();
     });
+  }
+
+  /** Releases a connection for which no call waits. Never rejects. */
+  releaseAside(connection: InboxConnection<Tx>): Promise<void> {
+    const release = this.release(connection).then(() => void this.#releases.delete(release));
+    this.#releases.add(release);
+    return release;
+  }
+
+  /** Resolves when the pool has all idle connections back. */
+  async drain(): Promise<void> {
+    this.#sweep();
+    await Promise.all(this.#releases);
+  }
+
+  #sweep(): void {
+    for (const { connection } of this.#idle.splice(0)) void this.releaseAside(connection);
   }
 }

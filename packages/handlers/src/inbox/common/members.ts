@@ -20,3 +20,18 @@ export function has(
 export function offers(value: unknown, ...methods: readonly string[]): boolean {
   return has(value, 'function', ...methods);
 }
+
+/**
+ * Whether a method is the one that the library has defined, and is not wrapped, replaced or overridden.
+ * @param instance the object whose classes define it, if `owner` is a proxy that hides them
+ */
+export function isOriginal(owner: unknown, method: string, instance: unknown = owner): boolean {
+  let original: unknown;
+  for (
+    let from = Reflect.getPrototypeOf(fieldsOf(instance));
+    from !== null;
+    from = Reflect.getPrototypeOf(from)
+  )
+    if (Object.hasOwn(from, method)) original = fieldsOf(from)[method];
+  return typeof original === 'function' && original.name === method && fieldsOf(owner)[method] === original;
+}

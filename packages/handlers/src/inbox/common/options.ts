@@ -33,7 +33,7 @@ export interface InboxOptions {
    */
   readonly connections?: number;
   /**
-   * Whether events that are already waiting run one after another in one transaction, which is several times faster. Their effects
+   * Whether events that are already waiting run one after another in one transaction, which is faster. Their effects
    * then share its settings, locks and snapshot, and a failure makes the others run again. Not for `batchInbox`. Default false.
    */
   readonly shareTransactions?: boolean;

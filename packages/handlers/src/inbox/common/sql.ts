@@ -1,4 +1,4 @@
-import { has } from './members.js';
+import { fieldsOf, has } from './members.js';
 
 /** Runs a statement, and returns the cells of its rows as text. A null is empty. */
 export type Sql = (text: string) => Promise<string[][]>;
@@ -21,6 +21,13 @@ export function cellsOf(result: unknown): string[][] {
   const first: unknown = list[0];
   const isWrapped = list === result && Array.isArray(first) && first.every(isRow);
   return (isWrapped ? first : list).filter(isRow).map((row) => Object.values(row).flatMap(textsOf));
+}
+
+/** The number of rows that a statement has changed on MySQL, as Prisma, mysql2 or Kysely reports it. Otherwise NaN. */
+export function changedRowsOf(result: unknown): number {
+  if (typeof result === 'number') return result;
+  const { affectedRows, numAffectedRows } = fieldsOf(Array.isArray(result) ? result[0] : result);
+  return Number(affectedRows ?? numAffectedRows);
 }
 
 /** With mysql2's `nestTables`, a row has an object for each table. A query must therefore keep each table's columns together. */

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import type { HandlerContext } from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import type { Library } from './libraries/orm.js';
@@ -7,12 +8,13 @@ import {
   transactionOver,
   without,
   type Abandonment,
+  type Chain,
   type Found,
   type InboxConnection,
   type InboxRecords,
   type Shared,
 } from '../common/database.js';
-import { InboxEndedError, rolledBackError } from '../common/errors.js';
+import { InboxEndedError, InboxError, ormCommitError, rolledBackError } from '../common/errors.js';
 import { Expiry } from '../common/expiry.js';
 import type { OrmAddress } from './address.js';
 import type { Confirmations } from './confirmations.js';
@@ -28,6 +30,12 @@ const INTERRUPT_AFTER = 100;
 const INTERRUPT_EVERY = 1_000;
 /** The most connections that one call ends. Beyond that, the server does not let it. */
 const MAX_STALE = 100;
+/**
+ * A chain may last this many times as long as its first records took, so that beginning and ending it cost little also on a busy
+ * process or a distant server. The limits are in milliseconds, because the application's queries may be waiting for its connection.
+ */
+const CHAIN = { factor: 50, shortest: 100, longest: 500 };
+const NO_RECORDS: InboxRecords = { inbox: '', digests: [] };
 const ENDING_METHODS = ['commit', 'rollback'] as const;
 
 /** What the connections of one inbox share. */
@@ -50,17 +58,22 @@ interface Open<Tx> extends OrmTransaction<Tx> {
 
 /**
  * The inbox's view of one transaction of an ORM. It has a connection only from `record` to the end of that transaction, and can
- * close it only by asking the server to.
+ * close it only by asking the server to. In a chain, each event has a view of its own, which inherits the ORM's transaction.
  */
 export class OrmConnection<Tx> implements InboxConnection<Tx> {
   readonly pooled = null;
-  readonly needsRestore = false;
   server: string | null = null;
   readonly #parts: OrmParts<Tx>;
   #open: Open<Tx> | null = null;
   #recording: Promise<unknown> = Promise.resolve();
   #effect: Promise<unknown> = Promise.resolve();
-  #inserted: InboxRecords = { inbox: '', digests: [] };
+  #inserted = NO_RECORDS;
+  /** It has inherited `#open`, and `record` has not been called. That transaction is empty, or has records that it must not keep. */
+  #inherited: 'empty' | 'recorded' | null = null;
+  /** After this time, a commit ends the chain. */
+  #expiresAt: number | undefined;
+  /** The operations of the effect that have not ended. Infinity if it has no fence, which would tell. */
+  #operations = 0;
   /** Set while the effect may use the transaction. It undoes what `run` has done to that. */
   #reclaim: (() => void) | null = null;
   /** The method of the transaction with which the effect has ended it. */
@@ -71,6 +84,10 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     this.#parts = parts;
   }
 
+  get needsRestore(): boolean {
+    return this.#inherited !== null;
+  }
+
   record(records: InboxRecords, also: InboxRecords | undefined, ctx: HandlerContext): Promise<Found> {
     const recording = this.#record(records, also, ctx);
     this.#recording = recording;
@@ -78,14 +95,15 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
   }
 
   async #record(records: InboxRecords, also: InboxRecords | undefined, ctx: HandlerContext): Promise<Found> {
-    const { transactions, dialect, table, address, warn } = this.#parts;
+    const { address, warn } = this.#parts;
     warn(ctx);
     for (let ended = 0; ; ended += 1) {
-      const transaction = await transactions.begin();
-      const session = dialect.session(transaction, table.name);
-      this.#open = Object.assign(transaction, { session });
+      const { session } = this.#inherited === null ? await this.#begin() : this.#continue();
       if (this.#isAbandoned) throw rolledBackError();
+      const startedAt = performance.now();
       const found = await session.record(records, also);
+      const lease = CHAIN.factor * (performance.now() - startedAt);
+      this.#expiresAt ??= startedAt + Math.min(Math.max(lease, CHAIN.shortest), CHAIN.longest);
       if (ended === MAX_STALE || (await address?.isStale(ctx, session)) !== true) {
         this.server = session.server;
         this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
@@ -95,6 +113,18 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     }
   }
 
+  async #begin(): Promise<Open<Tx>> {
+    const { transactions, dialect, table } = this.#parts;
+    const transaction = await transactions.begin();
+    return (this.#open = Object.assign(transaction, { session: dialect.session(transaction, table.name) }));
+  }
+
+  /** The ORM's callback has the async context of the chain's first event, with its trace. */
+  #continue(): Open<Tx> {
+    this.#inherited = null;
+    return (this.#open = { ...this.#current, scope: new AsyncResource('StrandlineInbox') });
+  }
+
   run(effect: (tx: Tx) => unknown): unknown {
     const { tx, scope, session } = this.#current;
     const { fence, endsOnCall } = this.#parts.library;
@@ -102,8 +132,14 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     const check = (): void => {
       if (this.#reclaim === null) throw transactionOver();
     };
+    const track = (operation: Promise<unknown>): Promise<unknown> => {
+      this.#operations += 1;
+      return operation.finally(() => (this.#operations -= 1));
+    };
+    const view = fence?.(tx, { check, track }) ?? null;
+    if (view === null) this.#operations = Infinity;
     // Some libraries start a statement only when its `then` is called, and look for the current transaction at that moment.
-    this.#effect = scope.runInAsyncScope(async () => await effect(fence?.(tx, check) ?? tx));
+    this.#effect = scope.runInAsyncScope(async () => await effect(view ?? tx));
     return this.#effect;
   }
 
@@ -153,6 +189,43 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     });
   }
 
+  chain(): Chain<Tx> | null {
+    const { dialect, transactions } = this.#parts;
+    if (this.#operations > 0 || this.#inserted.digests.length === 0) return null;
+    // If the inbox has to wait for the pool, so does the application.
+    if (performance.now() > (this.#expiresAt ?? 0) || transactions.waitingFor(CHAIN.shortest) > 0)
+      return null;
+    return { takesRecords: dialect.chainsRecords, commit: (next, ctx) => this.#chain(next, ctx) };
+  }
+
+  async #chain(next: InboxRecords | null, ctx: HandlerContext): Promise<OrmConnection<Tx> | null> {
+    const open = this.#current;
+    this.#takeBack();
+    const session = await open.session.chain(next);
+    let successor: OrmConnection<Tx> | null = null;
+    if (session instanceof Error) await this.#confirmDespite(session, ctx);
+    else {
+      successor = new OrmConnection(this.#parts);
+      successor.#open = { ...open, session };
+      successor.#expiresAt = this.#expiresAt;
+      successor.#inherited = next === null ? 'empty' : 'recorded';
+      this.#open = null;
+    }
+    // No statement can have come between the check and this commit, so it needs no confirmation.
+    this.#inserted = NO_RECORDS;
+    return successor;
+  }
+
+  /** An error does not say which statement of a text has failed. It was the commit if this transaction's record is missing. */
+  async #confirmDespite(refusal: Error, ctx: HandlerContext): Promise<void> {
+    await this.restore();
+    await this.confirm(ctx).catch((error: unknown) => {
+      throw error instanceof InboxError && error.code === 'INBOX_ROLLED_BACK'
+        ? refusal
+        : ormCommitError(error);
+    });
+  }
+
   async confirm(ctx: HandlerContext): Promise<void> {
     const { confirmations } = this.#parts;
     const sample = { ...this.#inserted, digests: this.#inserted.digests.slice(0, 1) };
@@ -176,8 +249,11 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
     return (await this.#open?.session.isReadOnly()) ?? false;
   }
 
-  /** Lets the ORM roll back, if its transaction is still open. */
+  /** Lets the ORM roll back, if its transaction is still open. The empty one at the end of a chain is no failure, and commits. */
   async restore(): Promise<void> {
+    const isEmpty = this.#inherited === 'empty';
+    this.#inherited = null;
+    if (isEmpty) return this.commit();
     const open = this.#open;
     this.#open = null;
     if (open === null) return;
@@ -209,6 +285,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
    */
   abandon(): Abandonment {
     this.#isAbandoned = true;
+    this.#inherited = null;
     if (this.#open === null) {
       void this.#recording.catch(ignore).then(() => this.#rollBack());
       return DISCONNECTED;

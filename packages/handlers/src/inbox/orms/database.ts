@@ -6,6 +6,7 @@ import { configError, InboxError, postgresJs3Error } from '../common/errors.js';
 import type { Listen } from '../common/listeners.js';
 import type { ValidOptions } from '../common/options.js';
 import type { OrmAddress } from './address.js';
+import { ChainTrial } from './chain-trial.js';
 import { Confirmations } from './confirmations.js';
 import { OrmConnection, type OrmParts } from './connection.js';
 import { placeTable, type OrmDialect } from './dialect.js';
@@ -34,6 +35,7 @@ export class OrmDatabase<Tx> implements Database<Tx> {
   readonly #options: ValidOptions;
   readonly #address: OrmAddress | null;
   readonly #transactions: OrmTransactions<Tx>;
+  readonly #chainTrial: ChainTrial<Tx>;
   #parts: OrmParts<Tx> | null = null;
 
   constructor(library: Library<Tx>, options: ValidOptions, address: OrmAddress | null) {
@@ -41,6 +43,7 @@ export class OrmDatabase<Tx> implements Database<Tx> {
     this.#options = options;
     this.#address = address;
     this.#transactions = new OrmTransactions(library);
+    this.#chainTrial = new ChainTrial(library, this.#transactions);
     this.listen = library.listen;
     this.#note(library.hazard);
     checkDriver(library.outside);
@@ -106,6 +109,10 @@ export class OrmDatabase<Tx> implements Database<Tx> {
 
   get waiting(): number {
     return this.#transactions.waiting;
+  }
+
+  get mayChain(): boolean {
+    return this.#parts !== null && this.#chainTrial.hasPassed(this.#parts.dialect);
   }
 
   async #explore(): Promise<OrmParts<Tx>> {

@@ -15,6 +15,14 @@ export interface OrmDialect {
   schemas(sql: Sql, table: TableName): Promise<Schemas>;
   move(from: TableName, to: TableName): string;
   session(transaction: OrmTransaction<unknown>, table: string): OrmSession;
+  /**
+   * Whether the statements of a chain work in this new transaction, which has sent nothing yet.
+   * @param other runs a statement on another connection
+   * @throws the server's error if it refuses them
+   */
+  tryChain(trial: OrmTransaction<unknown>, other: Script): Promise<boolean>;
+  /** Whether `OrmSession.chain` takes records. */
+  readonly chainsRecords: boolean;
 }
 
 /** Where a table of this name is, and could be. */
@@ -44,6 +52,12 @@ export interface OrmSession {
   isNewerThan(time: number): Promise<boolean>;
   /** @throws as `InboxConnection.commit` */
   beforeCommit(): Promise<void>;
+  /**
+   * Commits in place of the ORM, and begins the next transaction. Until that has records, its `beforeCommit` lets the ORM end it.
+   * @returns the session of that transaction, or the server's refusal if that may have been one of the commit or of the records
+   * @throws as `InboxConnection.commit`
+   */
+  chain(next: InboxRecords | null): Promise<OrmSession | Error>;
   /** The error to throw if the ORM's commit has failed. */
   commitFailure(error: unknown): unknown;
   /** Leaves the connection as it was, apart from the ORM's own ROLLBACK. Returns as `InboxConnection.rollback`. */

@@ -45,6 +45,7 @@ export interface MysqlOrm {
 
 const ROLLBACK = 'ROLLBACK NO RELEASE';
 const RESTART = 'ROLLBACK AND CHAIN NO RELEASE';
+export const COMMIT_AND_CHAIN = 'COMMIT AND CHAIN NO RELEASE';
 const CLOSE_AT_END = "SET @strandline_completion = @@completion_type, completion_type = 'RELEASE'";
 const RESTORE_COMPLETION = 'completion_type = @strandline_completion, @strandline_completion = NULL';
 
@@ -59,6 +60,9 @@ const RESTORE_COMPLETION = 'completion_type = @strandline_completion, @strandlin
  * An adapter can end the transaction without asking, as Prisma does after five seconds, and then accepts no statement that could
  * restore them. So it gets a third setting, `completion_type`, with which the server closes the connection at such a COMMIT or
  * ROLLBACK. That one is changed first and restored last.
+ *
+ * In a chain, the settings stay, because the next transaction inherits the access mode of the last one and not that of the session.
+ * Each event then needs three statements: its records, the deletion of its mark, and the commit.
  */
 export class MysqlSession implements OrmSession {
   server: string | null = null;
@@ -72,6 +76,8 @@ export class MysqlSession implements OrmSession {
   /** The connection's own settings, while they are changed. */
   #own: { readonly autocommit: string; readonly readOnly: string } | null = null;
   #closesAtEnd = false;
+  /** The server's time, and about the same moment on the monotonic clock. A chain asks only once, and ends if the answer was slow. */
+  #clock: { readonly began: string; readonly at: number } | null = null;
 
   constructor(transaction: OrmTransaction<unknown>, table: string, orm: MysqlOrm) {
     this.transaction = transaction;
@@ -87,24 +93,36 @@ export class MysqlSession implements OrmSession {
     return this.transaction.sql(text);
   }
 
-  /** False if all events were recorded before, and after the commit or rollback. */
+  /** False after the commit or rollback, and outside a chain if all events were recorded before. */
   protected get isGuarding(): boolean {
     return this.#own !== null;
   }
 
   async record(records: InboxRecords, also?: InboxRecords): Promise<Found> {
+    if (this.#clock !== null) {
+      const { began, at } = this.#clock;
+      const elapsed = Math.ceil((performance.now() - at) * 1_000);
+      return this.#record(`${literal(began)} + INTERVAL ${String(elapsed)} MICROSECOND`, records, also);
+    }
     this.#closesAtEnd = this.orm.mayEndUnasked;
     if (this.#closesAtEnd) await this.sql(CLOSE_AT_END);
+    const askedAt = performance.now();
     const [server, id, autocommit = '1', began = '', readOnly = '0'] = await identify(this.sql, this.orm);
+    this.#clock = { began, at: (askedAt + performance.now()) / 2 };
     this.server = server ?? null;
     this.#id = Number(id);
-    this.#records = withLead({ ...this.#records, now: literal(began) }, records);
-    const found = await this.insert(records, also);
-    this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+    const found = await this.#record(literal(began), records, also);
     if (this.#inserted.digests.length === 0) return found;
-    this.#marked = firstsOf(this.#inserted);
     this.#own = { autocommit, readOnly };
     await this.sql(`SET ${this.orm.readOnly} = 1, autocommit = 0`);
+    return found;
+  }
+
+  async #record(now: string, records: InboxRecords, also?: InboxRecords): Promise<Found> {
+    this.#records = withLead({ ...this.#records, now }, records);
+    const found = await this.insert(records, also);
+    this.#inserted = { inbox: records.inbox, digests: without(records.digests, found.existing) };
+    this.#marked = firstsOf(this.#inserted);
     return found;
   }
 
@@ -131,6 +149,28 @@ export class MysqlSession implements OrmSession {
     this.#closesAtEnd = false;
   }
 
+  async chain(): Promise<OrmSession> {
+    const { table, now } = this.#records;
+    let isIntact = true;
+    try {
+      // The mark is missing if the server has rolled back. The deletion fails as read-only if the effect has committed.
+      for (const digest of this.#marked)
+        isIntact &&=
+          (await this.transaction.count(
+            `${deleteMark(table, this.#inserted.inbox, digest)} AND recorded_at = ${now}`,
+          )) === 1;
+      if (isIntact) await this.sql(COMMIT_AND_CHAIN);
+    } catch (error) {
+      if (errnoOf(error) !== READ_ONLY_TRANSACTION) throw this.commitFailure(error);
+      isIntact = false;
+    }
+    if (!isIntact) return this.#refuseEnded();
+    const next = new MysqlSession(this.transaction, table, this.orm);
+    [next.server, next.#id, next.#clock, next.#own] = [this.server, this.#id, this.#clock, this.#own];
+    this.#own = null;
+    return next;
+  }
+
   /** Leaves `completion_type` to `beforeCommit`. */
   protected commitWithMarks(): Promise<void> {
     return this.#commit(() => this.sql(`DELETE FROM ${this.#records.table} WHERE inbox = '' LIMIT 0`), '');
@@ -152,15 +192,22 @@ export class MysqlSession implements OrmSession {
     } catch (error) {
       if (errnoOf(error) !== WRONG_VALUE && errnoOf(error) !== READ_ONLY_TRANSACTION)
         throw this.commitFailure(error);
-      await this.sql(ROLLBACK);
-      await this.refuseMarked(this.sql);
-      throw rolledBackError();
+      await this.#refuseEnded();
     }
   }
 
+  /** The transaction has ended under the effect. */
+  async #refuseEnded(): Promise<never> {
+    await this.sql(ROLLBACK);
+    await this.refuseMarked(this.sql);
+    throw rolledBackError();
+  }
+
+  /** Empty at the end of a chain. */
   get #fromRecord(): string {
     const { table, now } = this.#records;
     const { inbox, digests } = this.#inserted;
+    if (digests.length === 0) return '';
     return `FROM ${table} WHERE inbox = ${literal(inbox)} AND event = x'${digests[0] ?? ''}' AND recorded_at = ${now}`;
   }
 

@@ -8,7 +8,7 @@ import { configuredDatabase, mysql2Finder } from './libraries/mysql2.js';
 import type { OrmDialect } from './dialect.js';
 import { canHoldCommit } from './held-ending.js';
 import { HeldSession, TwoStepSession } from './mysql-commits.js';
-import { MysqlSession, type MysqlOrm } from './mysql-session.js';
+import { COMMIT_AND_CHAIN, MysqlSession, type MysqlOrm } from './mysql-session.js';
 import type { OrmTransaction, OrmTransactions } from './transactions.js';
 import type { Sql } from '../common/sql.js';
 
@@ -72,6 +72,13 @@ export async function ormMysql<Tx>(
     kind: 'mysql',
     table: MYSQL_TABLE,
     hazard,
+    chainsRecords: false,
+
+    async tryChain({ sql, count }) {
+      if ((await count('DO 0')) !== 0) return false;
+      await sql(COMMIT_AND_CHAIN);
+      return isInMysqlTransaction(sql);
+    },
 
     async schemas(sql, { schema, name }) {
       const [[current = '', login = ''] = []] = await sql('SELECT DATABASE() AS db, CURRENT_USER() AS login');

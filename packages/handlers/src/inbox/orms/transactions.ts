@@ -5,7 +5,7 @@ import { recognizeAll, type Recognized } from './libraries/recognize.js';
 import { ignore } from '../common/database.js';
 import { unwrapped } from '../common/driver-errors.js';
 import { configError } from '../common/errors.js';
-import { cellsOf, type Script } from '../common/sql.js';
+import { cellsOf, changedRowsOf, type Script } from '../common/sql.js';
 
 /** Milliseconds after which a transaction that has not begun is taken to wait for a free connection. */
 const SLOW_BEGIN = 250;
@@ -20,6 +20,8 @@ export interface OrmTransaction<Tx> {
   readonly sql: BoundSql;
   /** Like `sql`, with another function in place of the library's `runSql`. */
   readonly sqlVia: (runSql: (tx: never, sql: string) => PromiseLike<unknown>) => BoundSql;
+  /** Like `sql`, for a statement that changes rows. Returns their number, or NaN if the library does not tell it. */
+  readonly count: (text: string) => Promise<number>;
   /** When the library will roll back by itself, on the monotonic clock. Known only after `observeStarts`. */
   readonly expiresAt: number | undefined;
   /** The async context of the callback, where some libraries keep the current transaction. */
@@ -47,7 +49,12 @@ export class OrmTransactions<Tx> {
 
   /** The transactions that wait for a connection. The library does not tell of other callers. */
   get waiting(): number {
-    const before = performance.now() - SLOW_BEGIN;
+    return this.waitingFor(SLOW_BEGIN);
+  }
+
+  /** The transactions that have not begun after so many milliseconds. */
+  waitingFor(milliseconds: number): number {
+    const before = performance.now() - milliseconds;
     return [...this.#beginning].filter(({ since }) => since < before).length;
   }
 
@@ -80,6 +87,7 @@ export class OrmTransactions<Tx> {
             tx,
             sql: this.#sqlOn(tx),
             sqlVia: (runSql) => this.#sqlOn(tx, { runSql: (own, sql) => runSql(own as never, sql) }),
+            count: async (text) => changedRowsOf(await send(this.#library, tx, text, [])),
             expiresAt: stopObserving?.(timed?.tx),
             scope: new AsyncResource('StrandlineInbox'),
             end,
@@ -133,15 +141,22 @@ export class OrmTransactions<Tx> {
   }
 
   #sqlOn(tx: Tx, library: Pick<Library<Tx>, 'runSql' | 'runBound'> = this.#library): BoundSql {
-    return async (text, ...values) => {
-      const runBound = values.length === 0 ? undefined : library.runBound;
-      const statement = runBound === undefined ? inlined(text, values) : text;
-      try {
-        return cellsOf(await (runBound?.(tx, text, values) ?? library.runSql(tx, statement)));
-      } catch (error) {
-        throw unwrapped(error, statement);
-      }
-    };
+    return async (text, ...values) => cellsOf(await send(library, tx, text, values));
+  }
+}
+
+async function send<Tx>(
+  library: Pick<Library<Tx>, 'runSql' | 'runBound'>,
+  tx: Tx,
+  text: string,
+  values: readonly string[],
+): Promise<unknown> {
+  const runBound = values.length === 0 ? undefined : library.runBound;
+  const statement = runBound === undefined ? inlined(text, values) : text;
+  try {
+    return await (runBound?.(tx, text, values) ?? library.runSql(tx, statement));
+  } catch (error) {
+    throw unwrapped(error, statement);
   }
 }
 

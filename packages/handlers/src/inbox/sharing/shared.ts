@@ -67,12 +67,13 @@ export class SharingInbox<Tx> {
       throw doubt;
     }
     const startedAt = performance.now();
+    const effect = async (tx: Tx): Promise<void> => {
+      const from = performance.now();
+      await this.#effect(tx, event, ctx);
+      this.pace.ran(1, performance.now() - from);
+    };
     try {
-      await this.#inbox.run([event], ctx, async (tx) => {
-        const from = performance.now();
-        await this.#effect(tx, event, ctx);
-        this.pace.ran(1, performance.now() - from);
-      });
+      await this.#inbox.run([event], ctx, effect, true);
     } catch (error) {
       // MySQL ends a deadlock by rolling back the smaller transaction, which is this one.
       const hasMetShared = this.#openShared > 0 || this.#lastSharedEnd >= startedAt;

@@ -51,9 +51,11 @@ export class PostgresRecords {
     const mustAsk = this.#namesServer && !knownServers.has(tx);
     const before =
       (mustAsk ? SELECT_SERVER : '') +
-      (witnesses.length === 0 ? '' : `${this.#statement({ inbox, digests: witnesses })} ${SKIP_EXISTING};`) +
-      (also === undefined ? '' : `${this.#statement(also)} ${SKIP_EXISTING};`);
-    const statements = before + this.#statement(records);
+      (witnesses.length === 0
+        ? ''
+        : `${insertStatement(this.#table, { inbox, digests: witnesses })} ${SKIP_EXISTING};`) +
+      (also === undefined ? '' : `${insertStatement(this.#table, also)} ${SKIP_EXISTING};`);
+    const statements = before + insertStatement(this.#table, records);
     const allNew =
       this.#newInARow < EXPECT_DUPLICATES_FOR ? null : await beginUnlessDuplicate(tx, statements);
     const results = allNew ?? (await begin(tx, `${statements} ${SKIP_EXISTING}`));
@@ -67,15 +69,16 @@ export class PostgresRecords {
       server: knownServers.get(tx) ?? null,
     };
   }
+}
 
-  #statement({ inbox, digests, lead }: InboxRecords): string {
-    const insert = `INSERT INTO ${this.#table} (inbox, event, recorded_at)`;
-    const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, ${postgresNow(lead)}`;
-    if (digests.length <= ONE_EVENT)
-      return `${insert} VALUES (${digests.map((digest) => rowOf(bytesOf(digest))).join('), (')})`;
-    const offsets = `generate_series(1, ${String(digests.length * DIGEST_BYTES)}, ${String(DIGEST_BYTES)})`;
-    return `${insert} SELECT ${rowOf(`substr(${bytesOf(digests.join(''))}, ${offsets}, ${String(DIGEST_BYTES)})`)}`;
-  }
+/** Its values are literals. */
+export function insertStatement(table: string, { inbox, digests, lead }: InboxRecords): string {
+  const insert = `INSERT INTO ${table} (inbox, event, recorded_at)`;
+  const rowOf = (event: string): string => `${postgresLiteral(inbox)}, ${event}, ${postgresNow(lead)}`;
+  if (digests.length <= ONE_EVENT)
+    return `${insert} VALUES (${digests.map((digest) => rowOf(bytesOf(digest))).join('), (')})`;
+  const offsets = `generate_series(1, ${String(digests.length * DIGEST_BYTES)}, ${String(DIGEST_BYTES)})`;
+  return `${insert} SELECT ${rowOf(`substr(${bytesOf(digests.join(''))}, ${offsets}, ${String(DIGEST_BYTES)})`)}`;
 }
 
 /** @param lead as in `InboxRecords` */

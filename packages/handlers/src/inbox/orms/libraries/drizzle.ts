@@ -3,11 +3,11 @@ import type { Pool, PoolClient } from 'pg';
 import { ignore } from '../../common/database.js';
 import { notShared } from '../../common/errors.js';
 import { oncePerPool } from '../../common/listeners.js';
-import { fieldsOf, offers } from '../../common/members.js';
+import { fieldsOf, isOriginal, offers, type Fields } from '../../common/members.js';
 import { watchCalls, watchSocket } from '../../common/use-watch.js';
 import { isPostgresPool } from '../../pools/recognize.js';
 import { MYSQL2 } from './mysql2.js';
-import { unprotected, type Begin, type Library, type Orm } from './orm.js';
+import { unprotected, type Begin, type Gate, type Library, type Orm } from './orm.js';
 import { POSTGRES_JS } from './postgres-js.js';
 
 interface Drizzle {
@@ -59,6 +59,7 @@ function open(db: Drizzle): Library<Drizzle> {
       ? (): (() => void) => dropLostClients(pool)
       : undefined;
   const runSql = (tx: Drizzle, sql: string): PromiseLike<unknown> => tx.execute(sql);
+  const isKnownDriver = listen !== undefined || offers(pool, 'getConnection');
   return {
     // A transaction that was abandoned can lose its connection after the pipeline's stop.
     transaction: (work) => db.transaction(work).finally(listen?.()),
@@ -66,8 +67,9 @@ function open(db: Drizzle): Library<Drizzle> {
     runJoined: listen && runSql,
     outside: db,
     connections: limit === 0 ? undefined : limit,
-    atTimeout: listen !== undefined || offers(pool, 'getConnection') ? 'disconnect' : undefined,
+    atTimeout: isKnownDriver ? 'disconnect' : undefined,
     fence,
+    lacksHooks: () => isKnownDriver && isOriginal(db, 'transaction') && isOriginal(db.session, 'transaction'),
     listen,
     hazard: db.$client === undefined ? unprotected(DRIZZLE, NO_POOL) : undefined,
   };
@@ -77,7 +79,7 @@ function open(db: Drizzle): Library<Drizzle> {
  * A nested transaction, and a query that was built earlier, do not pass `tx` again. They keep its session, so the effect gets a
  * session of its own, whose connection refuses statements too.
  */
-function fence(tx: Drizzle, check: () => void): Drizzle {
+function fence(tx: Drizzle, { check }: Gate): Drizzle {
   const client = tx.session?.client;
   const checked = (connection: object, name: PropertyKey): unknown => {
     const member: unknown = Reflect.get(connection, name);
@@ -94,8 +96,22 @@ function fence(tx: Drizzle, check: () => void): Drizzle {
   return new Proxy(tx, {
     get(target, name): unknown {
       check();
-      return name === 'session' ? session : Reflect.get(target, name);
+      if (name === 'session') return session;
+      const member: unknown = Reflect.get(target, name);
+      return name === 'query' && typeof member === 'object'
+        ? relationalOn(session, fieldsOf(member))
+        : member;
     },
+  });
+}
+
+/** The builders of `tx.query` have the session that they were made with. */
+function relationalOn(session: unknown, builders: Fields): Fields {
+  return new Proxy(builders, {
+    get: (_, table): unknown =>
+      Object.hasOwn(builders, table)
+        ? Object.create(fieldsOf(builders[table]), { session: { value: session } })
+        : builders[table],
   });
 }
 

@@ -1,14 +1,16 @@
 import { kyselyExecutor } from '@strandline/outbox';
+import { beforeCall } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
 import { notShared } from '../../common/errors.js';
-import { offers } from '../../common/members.js';
+import { fieldsOf, isOriginal, offers } from '../../common/members.js';
 import { watchCalls, type UseWatch } from '../../common/use-watch.js';
-import { ANY_DIALECT, type Begin, type Library, type Orm } from './orm.js';
+import { ANY_DIALECT, type Begin, type Gate, type Library, type Orm } from './orm.js';
 import { endingOf } from './site.js';
 
 type Kysely = Parameters<typeof kyselyExecutor>[0] & {
   readonly isTransaction: boolean;
   transaction(): { readonly execute: Begin<Kysely> };
+  connection(): { execute<T>(work: (db: Kysely) => Promise<T>): Promise<T> };
   getExecutor(): { provideConnection(use: (connection: object) => Promise<void>): Promise<void> };
   withPlugin(plugin: {
     transformQuery(query: { readonly node: unknown }): unknown;
@@ -16,12 +18,15 @@ type Kysely = Parameters<typeof kyselyExecutor>[0] & {
   }): Kysely;
 };
 
+/** The methods of an executor that return another. */
+const DERIVING = ['withPlugin', 'withPlugins', 'withPluginAtFront', 'withoutPlugins'];
+
 export const KYSELY: Orm<Kysely> = {
   package: 'kysely',
   tested: ['0.27.0', '0.29.10'],
   privateMembers: {
     getExecutor:
-      "It leads to the connection, which shows an adapter's COMMIT and whether an effect has sent anything.",
+      "It leads to the connection, which shows an adapter's COMMIT and whether an effect has sent anything. It also refuses late queries that skip the plugins.",
   },
   open: (client) =>
     offers(client, 'transaction', 'selectFrom', 'executeQuery') ? open(client as object as Kysely) : null,
@@ -62,13 +67,43 @@ function open(db: Kysely): Library<Kysely> {
     runSql: (trx, sql) => kyselyExecutor(trx, ANY_DIALECT).run(sql, []),
     outside: db,
     atTimeout: 'release',
-    fence: (trx, check) =>
-      trx.withPlugin({
-        transformQuery({ node }) {
-          check();
-          return node;
-        },
-        transformResult: ({ result }) => Promise.resolve(result),
-      }),
+    fence,
+    lacksHooks: async () =>
+      isOriginal(db, 'transaction') && offers(db, 'getExecutor') && (await statementsOfEmpty(db)) === 2,
   };
+}
+
+function fence(trx: Kysely, { check }: Gate): Kysely {
+  const view = trx.withPlugin({
+    transformQuery({ node }) {
+      check();
+      return node;
+    },
+    transformResult: ({ result }) => Promise.resolve(result),
+  });
+  // No plugin sees a query that was compiled earlier, or one after `withoutPlugins`. Each view has an executor of its own.
+  const guard = (executor: unknown): void => {
+    for (const name of ['executeQuery', 'stream'])
+      beforeCall(fieldsOf(executor), name, () => (check(), null));
+    for (const name of DERIVING) beforeCall(fieldsOf(executor), name, () => guard);
+  };
+  if (offers(view, 'getExecutor')) guard(view.getExecutor());
+  return view;
+}
+
+/** The number of statements in an empty transaction. An application adds hooks by overriding methods of the driver, which is private. */
+function statementsOfEmpty(db: Kysely): Promise<number> {
+  return db.connection().execute(async (single) => {
+    let count = 0;
+    let stop = ignore;
+    await single.getExecutor().provideConnection((connection) => {
+      stop = beforeCall(connection, 'executeQuery', () => ((count += 1), null));
+      return Promise.resolve();
+    });
+    await single
+      .transaction()
+      .execute(() => Promise.resolve())
+      .finally(stop);
+    return count;
+  });
 }

@@ -69,13 +69,26 @@ export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
    * - Neither: only when the effect has ended. An unknown library might send them on a new connection.
    */
   readonly atTimeout?: 'release' | 'disconnect' | undefined;
-  /** Returns a view of `tx` that calls `check` before each statement, if `tx` itself stays usable after its end. */
-  readonly fence?: (tx: Tx, check: () => void) => Tx;
+  /** Returns a view of `tx` for one effect, or null if a member is missing. `tx` itself can outlast the effect's transaction. */
+  readonly fence?: (tx: Tx, gate: Gate) => Tx | null;
+  /**
+   * Set if the library has no hooks of its own at the beginning or end of a transaction, which would run only once in a chain. Tells
+   * whether the application has added none either. A chain needs a `fence` too.
+   */
+  readonly lacksHooks?: () => boolean | Promise<boolean>;
   /** Whether a statement of the inbox was refused because the effect is in a nested transaction. */
   readonly isBehindSavepoint?: (error: unknown) => boolean;
   readonly listen?: Listen | undefined;
   /** Set if a protection is off for this client. */
   readonly hazard?: Hazard | undefined;
+}
+
+/** What a fence tells the inbox. */
+export interface Gate {
+  /** Precedes each statement. It throws once the effect has ended. */
+  readonly check: () => void;
+  /** For an operation that can send further statements without a `check`. If it outlasts the effect, the chain ends. */
+  readonly track: (operation: Promise<unknown>) => Promise<unknown>;
 }
 
 /** The type of a client's method that runs a callback in a transaction. */

@@ -3,9 +3,9 @@ import { messageOf } from '@strandline/sql';
 import { beforeCall, type Method } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
 import { notShared } from '../../common/errors.js';
-import { fieldsOf, offers, type Fields } from '../../common/members.js';
+import { fieldsOf, isOriginal, offers, type Fields } from '../../common/members.js';
 import { UNKNOWN, watchCalls } from '../../common/use-watch.js';
-import type { Library, Orm } from './orm.js';
+import type { Gate, Library, Orm } from './orm.js';
 import type { Ending } from './site.js';
 
 /** Milliseconds: the longest delay of a timer. `handlerTimeout` limits the transaction instead. */
@@ -16,7 +16,8 @@ const SCOPE = Symbol.for('prisma.client.transaction.scope_context');
 
 type Prisma = Parameters<typeof prismaExecutor>[0] & {
   readonly $connect?: unknown;
-  readonly _engineConfig?: { readonly accelerateUrl?: string };
+  readonly _engineConfig?: { readonly accelerateUrl?: string; readonly adapter?: unknown };
+  readonly _originalClient?: unknown;
   $transaction(
     work: (tx: Prisma) => Promise<void>,
     options: { readonly maxWait: number; readonly timeout: number },
@@ -32,6 +33,11 @@ export const PRISMA: Orm = {
     _engine: "Its calls show an adapter's COMMIT and timeout, and whether an effect has sent anything.",
     'prisma.client.transaction.scope_context': "This symbol has the transaction's id and its nesting.",
     'prisma.client.transaction.id': 'This symbol has the id in releases without nesting.',
+    _originalClient:
+      'Its classes show whether `$transaction` is overridden. Without it, there is no fence and no chain.',
+    _createItxClient: 'It makes the client of one effect. Without it, there is no fence and no chain.',
+    _createPrismaPromise: "It shows that method's argument, with the same consequence.",
+    _request: "The client of one effect refuses it after the effect's end, with the same consequence.",
     _clientVersion: 'The timer of releases before 7.10 can end the process. Without it, that is assumed.',
   },
   open: (client) => (offers(client, '$queryRawUnsafe') ? open(client as object as Prisma) : null),
@@ -103,16 +109,47 @@ function open(client: Prisma): Library<Prisma> {
       return transaction(work);
     }
   };
+  const mayEndUnasked = (): boolean =>
+    limit < NO_LIMIT || config === undefined || config.accelerateUrl !== undefined;
+  // An override may pass its own view of the transaction, which a fence would drop.
+  const isPlain = (): boolean => isOriginal(client, '$transaction', client._originalClient);
   return {
     transaction,
+    fence: (tx, gate) => (isPlain() ? (fence(fieldsOf(tx), gate) as Prisma | null) : null),
+    lacksHooks: () =>
+      isPlain() && !mayEndUnasked() && (!config?.adapter || isOriginal(config.adapter, 'connect')),
     runSql: (tx, sql) => run(tx, sql, []),
     runBound: run,
     outside: client,
     atTimeout: 'release',
     get mayEndUnasked(): boolean {
-      return limit < NO_LIMIT || config === undefined || config.accelerateUrl !== undefined;
+      return mayEndUnasked();
     },
   };
+}
+
+/**
+ * Has Prisma make a second client for the same transaction, on top of a proxy. Models, extensions, `$parent` and nested transactions
+ * are then all bound to that proxy, and each of their queries passes its `_request`.
+ */
+function fence(tx: Fields, { check, track }: Gate): unknown {
+  if (!offers(tx, '_createItxClient', '_createPrismaPromise', '_request')) return null;
+  const get = (client: Fields, name: PropertyKey): unknown => {
+    const member = client[name];
+    if (name === '_request' || (name === '_transactionWithCallback' && member !== undefined))
+      return function (this: unknown, ...args: unknown[]): unknown {
+        check();
+        return track((member as Method).apply(this, args) as Promise<unknown>);
+      };
+    // A symbol leads to the client beneath the models.
+    const isClient = (typeof name === 'symbol' || name === '_appliedParent') && offers(member, '_request');
+    return isClient ? new Proxy(fieldsOf(member), { get }) : member;
+  };
+  let transaction: unknown;
+  const note = (own: unknown): unknown => (transaction = own);
+  void ((tx['_createPrismaPromise'] as Method)(note) as PromiseLike<unknown>).then(ignore);
+  const { scopeId, scopeState } = fieldsOf(tx[SCOPE]);
+  return (tx['_createItxClient'] as Method).call(new Proxy(tx, { get }), transaction, scopeId, scopeState);
 }
 
 /**
