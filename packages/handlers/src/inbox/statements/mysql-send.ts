@@ -18,14 +18,14 @@ export function sqlOn(client: Pick<PoolConnection, 'query'>): Sql {
  * Runs a statement without placeholders on the driver's connection. The promise wrapper would capture a stack trace for
  * it, which takes longer than the rest of the driver's work.
  */
-export function send(connection: Connection, sql: string): Promise<void> {
+export function send(connection: Connection, sql: string): Promise<unknown> {
   const { queryFormat, namedPlaceholders } = connection.config;
   // Null saves the search for placeholders in the text, except with these options.
   const values = typeof queryFormat === 'function' || namedPlaceholders === true ? [] : null;
   return new Promise((resolve, reject) => {
-    connection.query(sql, values, (error) => {
+    connection.query(sql, values, (error, result) => {
       if (error) reject(error);
-      else resolve();
+      else resolve(result);
     });
   });
 }

@@ -6,6 +6,7 @@ import { oncePerPool } from '../../common/listeners.js';
 import { fieldsOf, isOriginal, offers, type Fields } from '../../common/members.js';
 import { watchCalls, watchSocket } from '../../common/use-watch.js';
 import { isPostgresPool } from '../../pools/recognize.js';
+import { driverOf, send } from '../../statements/mysql-send.js';
 import { MYSQL2 } from './mysql2.js';
 import { unprotected, type Begin, type Gate, type Library, type Orm } from './orm.js';
 import { POSTGRES_JS } from './postgres-js.js';
@@ -58,8 +59,14 @@ function open(db: Drizzle): Library<Drizzle> {
     isPostgresPool(pool) && pool instanceof EventEmitter
       ? (): (() => void) => dropLostClients(pool)
       : undefined;
-  const runSql = (tx: Drizzle, sql: string): PromiseLike<unknown> => tx.execute(sql);
   const isKnownDriver = listen !== undefined || offers(pool, 'getConnection');
+  // Drizzle takes longer to build a statement than the driver does to send it.
+  const runSql = (tx: Drizzle, sql: string): PromiseLike<unknown> => {
+    const client = tx.session?.client;
+    if (!isKnownDriver || !offers(client, 'query', 'release')) return tx.execute(sql);
+    if (listen !== undefined) return (client as PoolClient).query(sql);
+    return send(driverOf(client as { readonly connection: object }), sql).then((rows) => [rows]);
+  };
   return {
     // A transaction that was abandoned can lose its connection after the pipeline's stop.
     transaction: (work) => db.transaction(work).finally(listen?.()),
