@@ -106,6 +106,84 @@ describe.each(databaseKinds)('the story of a key on %s', (kind) => {
     ]);
   });
 
+  test.runIf(kind === 'mysql')(
+    'keeps the delivery of an event that a later reading parks and then ignores',
+    async () => {
+      await using stage = await typedStage(kind);
+      const options = (handlers: Record<string, () => void>, dropped?: string) => ({
+        source: typedSource(stage),
+        filter: ({ type }: OutboxEvent) => type !== dropped,
+        handle: route({ unrouted: nothing, dropped: nothing, ...handlers }, { unknown: 'ignore' }),
+      });
+      const first = await stage.start(options({ head: nothing }));
+      await stage.emit('0', 'head');
+      const [start] = await until(first, '0', 'delivered+');
+      await stage.emit('1', 'head', 'unrouted', 'dropped');
+      const before = await until(first, '1', 'delivered+ delivered+ delivered+');
+      await first.stop();
+
+      const refusing = options({
+        head: () => {
+          throw new PermanentError('no');
+        },
+      });
+      await stage.define(refusing).offset.set({ position: start?.position ?? '' });
+      const second = await stage.start(refusing);
+      await stage.emit('1', 'unrouted');
+      await until(second, '1', 'parked parked parked parked');
+      await second.stop();
+      expect
+        .soft((await stage.define(refusing).erase({ key: '1', dryRun: true })).pipelines)
+        .toMatchObject([{ delivered: [], mayHaveDelivered: ['2', '3', '4'] }]);
+
+      const third = await stage.start({
+        ...options({}, 'dropped'),
+        handle: route({ head: nothing }, { unknown: 'ignore' }),
+      });
+      await third.deadLetters?.retry();
+      const after = await until(third, '1', 'delivered+ delivered+ delivered+ ignored');
+      expect(after.slice(1, 3)).toMatchObject(before.slice(1));
+      expect((await third.erase({ key: '1', dryRun: true })).pipelines).toMatchObject([
+        { delivered: ['2', '3', '4'], mayHaveDelivered: ['5'] },
+      ]);
+    },
+  );
+
+  test('does not take the entry of an event that was parked in its first reading for a delivery', async () => {
+    await using stage = await typedStage(kind);
+    let error = new Error('not yet');
+    const head = (): void => {
+      throw error;
+    };
+    const first = await stage.start({
+      source: typedSource(stage),
+      retry: { attempts: Infinity, initialDelay: 20, maxDelay: 20 },
+      handle: route({ head, unrouted: nothing, dropped: nothing }, { unknown: 'fail' }),
+    });
+    // These entries are written while their events are pending, and so with the time of an expected delivery.
+    await stage.emit('1', 'head', 'unrouted', 'dropped');
+    await until(first, '1', 'retrying pending pending');
+    error = new PermanentError('no');
+    await until(first, '1', 'parked parked parked');
+    await stage.emit('1', 'unrouted');
+    await until(first, '1', 'parked parked parked parked');
+    await first.stop();
+
+    const delivered = Promise.withResolvers<OutboxEvent>();
+    const changed = {
+      source: typedSource(stage),
+      filter: ({ type }: OutboxEvent) => type !== 'dropped',
+      handle: route({ head: nothing, last: delivered.resolve }, { unknown: 'ignore' }),
+    };
+    await stage.emit('1', 'last');
+    const second = await stage.start(changed);
+    await second.deadLetters?.retry();
+    await delivered.promise;
+    // A stop must save the outcomes that no commit has taken yet.
+    await second.stop();
+    await until(stage.define(changed), '1', 'delivered+ ignored filtered ignored delivered+');
+  });
+
   test('keeps the trouble of an event across a restart, until it is erased', async () => {
     await using stage = await typedStage(kind);
     let status = 503;

@@ -2,6 +2,7 @@ import {
   comparableKey,
   isReusableId,
   keyChecksumOf,
+  recordedOutcome,
   type DeadLetterState,
   type EntryPlace,
   type ErasureMark,
@@ -102,7 +103,8 @@ export async function findTraces(context: EraseContext, reader: Reader, listing:
       chosen.some((record) => isLetter(record) && record.hasFailed) ||
       (chosen.length > 0 && outcomes?.stories.some(({ failure }) => failure !== undefined) === true);
     const delivery = discarded.has(id) ? false : deliveryOf(one, outcomes);
-    const wasDelivered = delivery === false && hasFailed ? null : delivery;
+    const wasDelivered =
+      delivery === false && (hasFailed || hasDeliveryTime(chosen, outcomes)) ? null : delivery;
     if (wasDelivered !== false) traces[wasDelivered ? 'delivered' : 'mayHaveDelivered'].push(ownId);
     const marks = erasureMarksOf(id, chosen, row, reader, listing);
     traces.marks.push(...marks.map((mark) => (wasDelivered === true ? { ...mark, wasDelivered } : mark)));
@@ -188,6 +190,18 @@ function deliveryOf({ chosen, earlier }: OfId, outcomes: RecordedOutcomes | unde
   const isFiltered = how === undefined && entries.length > 0 && entries.every(({ filtered }) => filtered);
   if (letters.length > 0 || isFiltered) return false;
   return chosen.length === 0 || marks.length > 0 ? null : true;
+}
+
+/**
+ * A dead letter with such a time was delivered by an earlier reading, as before the offset was moved back. That is no proof, because an
+ * event that has only just been parked can still have the time that was expected of it.
+ */
+function hasDeliveryTime(chosen: readonly PipelineRecord[], outcomes: RecordedOutcomes | undefined): boolean {
+  return chosen.filter(isEntry).some(({ position }) => {
+    const entry = outcomes?.entries.findLast((one) => one.position === position);
+    const { how, at } = recordedOutcome(outcomes?.stories.at(-1), entry);
+    return how === 'delivered' && at > 0;
+  });
 }
 
 /** A discard mark has the key, which for an expired entry only the row can supply. */

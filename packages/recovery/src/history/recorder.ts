@@ -154,6 +154,7 @@ export class HistoryRecorder implements Recorder {
   #saveEnd(): Promise<void> {
     return this.#exclusively(async () => {
       if (this.#writer instanceof LogWriter) await this.#writer.saveEnd();
+      await this.stories?.noteRepeats();
       if (this.#owned.stories.length > 0) await this.#owned.saveSettled();
     });
   }

@@ -38,8 +38,8 @@ type Note = Omit<EventStory, 'id' | 'committedAt'>;
  * outcome that is expected: handled at once, and ignored if the routes say so. If that turns out to be wrong, the write that clears the
  * pending mark has a note that corrects it. So a crash can lose a note, but cannot leave a wrong time.
  *
- * An event that is read again, as after the offset was moved back, keeps its entry. Only a first delivery then changes its outcome:
- * see `noteRepeats`.
+ * An event that is read again, as after the offset was moved back, keeps its entry. Only a first delivery then changes its outcome,
+ * and no later reading may hide a delivery: see `noteRepeats`.
  */
 export class StoryNotes implements Storyteller {
   /** The number after the newest entry whose event has failed. It must be written, or nothing would show that it is retried. */
@@ -65,7 +65,7 @@ export class StoryNotes implements Storyteller {
   readonly #recordedThrough: Position | undefined;
   /** The number of an entry from which on no event is read again. It saves comparing their positions. */
   #newFrom = Infinity;
-  /** The deliveries of events that were read again, until `noteRepeats`. */
+  /** The outcomes of events that an earlier session has settled, until `noteRepeats`. */
   readonly #repeats: { readonly position: Position; readonly note: EventStory }[] = [];
 
   constructor(context: SessionContext, queue: EntryQueue, owned: OwnedHistory, rebuilt: Rebuilt | undefined) {
@@ -80,7 +80,7 @@ export class StoryNotes implements Storyteller {
   get isDue(): boolean {
     const wait = WAITED_COMMITS * this.#context.config.commitInterval;
     const hasWaited = this.#notes.size > 0 && performance.now() - this.#firstNoteAt >= wait;
-    return hasWaited || this.#owned.stories.length > 0;
+    return hasWaited || this.#owned.stories.length + this.#repeats.length > 0;
   }
 
   get hasFailures(): boolean {
@@ -150,6 +150,10 @@ export class StoryNotes implements Storyteller {
   /**
    * Notes the deliveries of events that were read again, unless the history has an earlier one. So a million events that are delivered
    * twice need no stories, but one that a route ignored at first gets one. Call it before the offset passes these events.
+   *
+   * A dead letter that is ignored or filtered does not say which reading has stored it, but the history does. If an earlier reading has
+   * delivered the event, it has that time, and the story repeats it. If the first reading has parked the event, it has none: the entry
+   * was written without a time, or the write that cleared its pending mark has withdrawn the expected one.
    */
   async noteRepeats(): Promise<void> {
     const repeats = [...this.#repeats];
@@ -160,9 +164,12 @@ export class StoryNotes implements Storyteller {
     for (const { position, note } of repeats) {
       const { entries = [], stories = [] } = recorded?.get(note.id) ?? {};
       const entry = entries.findLast((one) => one.position === position);
-      const { how, at } = recordedOutcome(storyAt(stories, note.committedAt), entry);
+      const earlier = recordedOutcome(storyAt(stories, note.committedAt), entry);
       // The entry of a filtered event has no time.
-      if (entry !== undefined && (how !== 'delivered' || at === 0)) this.#owned.stories.push(note);
+      const wasDelivered = earlier.how === 'delivered' && earlier.at > 0;
+      if (note.outcome?.how !== 'delivered')
+        this.#owned.stories.push(wasDelivered ? { ...note, outcome: earlier } : note);
+      else if (entry !== undefined && !wasDelivered) this.#owned.stories.push(note);
     }
   }
 
@@ -180,9 +187,13 @@ export class StoryNotes implements Storyteller {
     const hasNote = this.#noted.has(event);
     // When the rebuild delivered it is unknown.
     if (entry >= this.#queue.first) this.#queue.setOutcome(entry, how === null ? 0 : at, how === 'ignored');
+    const limit = hasNote ? MAX_NOTES : MAX_WAITED;
     if (this.#isRepeat(event, entry)) {
-      if (how === 'delivered')
-        this.#repeats.push({ position: event.position, note: noteOf(event, { outcome: { how, at } }) });
+      if (how === 'delivered') this.#addRepeat(event, { how, at });
+      return;
+    }
+    if (entry < 0 && (how === 'ignored' || how === 'filtered') && this.#wasSettled(event)) {
+      if (this.#repeats.length + this.#owned.stories.length < limit) this.#addRepeat(event, { how, at });
       return;
     }
     const isPlain = !hasNote && entry >= 0 && how !== 'filtered';
@@ -190,17 +201,29 @@ export class StoryNotes implements Storyteller {
     const isSoon = at - (this.#owned.markedAt(event.id) ?? at) <= SOON;
     if (isPlain && isSoon && how === (this.wouldIgnore(event) ? 'ignored' : 'delivered'))
       this.#accounted.add(event.id);
-    else if (how !== null) this.#add(event, { outcome: { how, at } }, hasNote ? MAX_NOTES : MAX_WAITED);
+    else if (how !== null) this.#add(event, { outcome: { how, at } }, limit);
   };
 
-  /** Whether an earlier session may have settled the event. One that it has left pending has no outcome yet. */
-  #isRepeat({ id, position }: OutboxEvent, entry: number): boolean {
-    if (entry < 0 || entry >= this.#newFrom || !isLogPosition(position)) return false;
-    const through = this.#recordedThrough;
-    if (through !== undefined && this.#context.stream.compare(position, through) <= 0)
-      return this.#owned.markedAt(id) === undefined;
+  /** `#wasSettled` for an event of the window. */
+  #isRepeat(event: OutboxEvent, entry: number): boolean {
+    if (entry < 0 || entry >= this.#newFrom || !isLogPosition(event.position)) return false;
+    if (this.#wasRecorded(event.position)) return this.#owned.markedAt(event.id) === undefined;
     this.#newFrom = entry;
     return false;
+  }
+
+  /** Whether an earlier session may have settled the event. One that it has left pending has no outcome yet. */
+  #wasSettled({ id, position }: OutboxEvent): boolean {
+    return isLogPosition(position) && this.#wasRecorded(position) && this.#owned.markedAt(id) === undefined;
+  }
+
+  #wasRecorded(position: Position): boolean {
+    const through = this.#recordedThrough;
+    return through !== undefined && this.#context.stream.compare(position, through) <= 0;
+  }
+
+  #addRepeat(event: OutboxEvent, outcome: StoryOutcome): void {
+    this.#repeats.push({ position: event.position, note: noteOf(event, { outcome }) });
   }
 
   /** Null if a rebuild has delivered the event in place of the live pipeline. */

@@ -31,7 +31,7 @@ Without --key, lists the ranges of the log that are recorded. It changes nothing
   retrying    has failed, and will be tried again
   parked      waits in the dead-letter table for an operator or a scheduled retry
   delivered   the handler has succeeded, at the time shown (UTC, right to a few seconds)
-  ignored     a route has passed it over, so no function has seen it
+  ignored     a route has passed it over, and no delivery is recorded
   filtered    the pipeline's filter has dropped it
   skipped     given up, and can still be retried
   discarded   given up for good

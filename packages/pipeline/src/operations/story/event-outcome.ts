@@ -49,7 +49,7 @@ export interface EventOutcome {
    * - `retrying`: it has failed, and will be tried again.
    * - `parked`: it is in the dead-letter table, and its key waits for an operator or a scheduled retry.
    * - `delivered`: the handler has succeeded, at least once if the event was read several times.
-   * - `ignored`: a route has passed it over, so no function has seen it.
+   * - `ignored`: a route has passed it over, and no delivery is recorded.
    * - `filtered`: the pipeline's `filter` has dropped it.
    * - `skipped`: it was given up, and can still be retried from the dead-letter table.
    * - `discarded`: it was given up for good.
