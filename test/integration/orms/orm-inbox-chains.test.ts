@@ -338,6 +338,30 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
       expect([new Set(notes), warnings]).toEqual([new Set(['a']), []]);
     });
 
+    // Prisma has no pool of the application's on MySQL, and its driver resets sessions only on MariaDB.
+    test.runIf(orm !== 'prisma' || kind !== 'mysql')(
+      'is not used if the pool resets each session',
+      async () => {
+        const reset = isPostgres ? 'RESET app.tenant' : 'SET @tenant = NULL';
+        const edit = (source: string): string => {
+          if (orm === 'kysely')
+            return source.replace(
+              'pool: pool as never',
+              `$&, onReserveConnection: (one) => one.executeQuery(sql.raw('${reset}').compile(db))`,
+            );
+          if (orm === 'prisma' && !isPostgres) return source.replace('allowPublicKeyRetrieval', 'resetAfterUse: true, $&');
+          return `${source}pool.on('acquire', (one) => one.query('${reset}', () => {}));`;
+        };
+        await using own = await Backlogs.open(orm, db, { edit }, 3, false);
+        const effect = async ({ sql, value, notes }: Scene) => {
+          notes.push(await value(isPostgres ? "current_setting('app.tenant', true)" : '@tenant'));
+          await sql(isPostgres ? "SET app.tenant = 'a'" : "SET @tenant = 'a'");
+        };
+        await own.run({ events: 30 });
+        expect(new Set((await own.count({ events: 30, effect })).notes)).toEqual(new Set(['']));
+      },
+    );
+
     test.runIf(orm === 'kysely')('is not used if the driver has a hook at the commit', async () => {
       const edit = (source: string): string =>
         source

@@ -191,6 +191,7 @@ export class OrmConnection<Tx> implements InboxConnection<Tx> {
 
   chain(): Chain<Tx> | null {
     const { dialect, transactions } = this.#parts;
+    if (this.#open?.session.mayChain !== true) return null;
     if (this.#operations > 0 || this.#inserted.digests.length === 0) return null;
     // If the inbox has to wait for the pool, so does the application.
     if (performance.now() > (this.#expiresAt ?? 0) || transactions.waitingFor(CHAIN.shortest) > 0)

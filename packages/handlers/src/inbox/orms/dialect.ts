@@ -41,6 +41,8 @@ export interface Schemas {
 export interface OrmSession {
   /** Known once `record` has returned. */
   readonly server: string | null;
+  /** False if the pool may reset the session between two checkouts, so that no effect expects to find another's variables. */
+  readonly mayChain: boolean;
   record(records: InboxRecords, also?: InboxRecords): Promise<Found>;
   /** These two are as in `InboxConnection`. */
   limit?(longest: number): Promise<StatementLimit>;

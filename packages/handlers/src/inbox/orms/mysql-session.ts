@@ -66,6 +66,8 @@ const RESTORE_COMPLETION = 'completion_type = @strandline_completion, @strandlin
  */
 export class MysqlSession implements OrmSession {
   server: string | null = null;
+  /** The connection has kept the server's name since an earlier checkout. Both drivers have an option that resets it. */
+  mayChain = false;
   protected readonly transaction: OrmTransaction<unknown>;
   protected readonly orm: MysqlOrm;
   #records: RecordSession;
@@ -107,7 +109,9 @@ export class MysqlSession implements OrmSession {
     this.#closesAtEnd = this.orm.mayEndUnasked;
     if (this.#closesAtEnd) await this.sql(CLOSE_AT_END);
     const askedAt = performance.now();
-    const [server, id, autocommit = '1', began = '', readOnly = '0'] = await identify(this.sql, this.orm);
+    const { columns, wasKnown } = await identify(this.sql, this.orm);
+    const [server, id, autocommit = '1', began = '', readOnly = '0'] = columns;
+    this.mayChain = wasKnown;
     this.#clock = { began, at: (askedAt + performance.now()) / 2 };
     this.server = server ?? null;
     this.#id = Number(id);
@@ -167,6 +171,7 @@ export class MysqlSession implements OrmSession {
     if (!isIntact) return this.#refuseEnded();
     const next = new MysqlSession(this.transaction, table, this.orm);
     [next.server, next.#id, next.#clock, next.#own] = [this.server, this.#id, this.#clock, this.#own];
+    next.mayChain = true;
     this.#own = null;
     return next;
   }
@@ -271,17 +276,20 @@ export class MysqlSession implements OrmSession {
 
   /** The connection's id may be somebody else's on another server. */
   async interrupt(other: Sql, what: 'statement' | 'connection'): Promise<void> {
-    const [server] = await identify(other, this.orm);
+    const [server] = (await identify(other, this.orm)).columns;
     if (server === this.server)
       await other(`KILL ${what === 'statement' ? 'QUERY' : 'CONNECTION'} ${String(this.#id)}`);
   }
 }
 
-/** @returns the columns of `IDENTIFY`, and whether the session is read-only */
-async function identify(sql: Sql, { readOnly }: MysqlOrm): Promise<readonly string[]> {
+/** `columns` are those of `IDENTIFY`, and whether the session is read-only. */
+async function identify(
+  sql: Sql,
+  { readOnly }: MysqlOrm,
+): Promise<{ readonly columns: readonly string[]; readonly wasKnown: boolean }> {
   const query = `${IDENTIFY}, @@${readOnly} + 0 AS refuses`;
   const [known = []] = await sql(query);
-  if (known[0] !== '') return known;
+  if (known[0] !== '') return { columns: known, wasKnown: true };
   await sql(`SET @strandline_server = ${MYSQL_INSTANCE}`);
-  return (await sql(query))[0] ?? [];
+  return { columns: (await sql(query))[0] ?? [], wasKnown: false };
 }

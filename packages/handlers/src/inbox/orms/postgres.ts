@@ -150,6 +150,8 @@ interface Backend {
  * joined. In a chain, the third is sent together with the commit and the next transaction's first two.
  */
 class PostgresSession implements OrmSession {
+  /** pg resets nothing by itself. */
+  readonly mayChain = true;
   readonly #sql: BoundSql;
   readonly #joined: BoundSql | undefined;
   readonly #table: string;

@@ -8,7 +8,7 @@ import { watchCalls, watchSocket } from '../../common/use-watch.js';
 import { isPostgresPool } from '../../pools/recognize.js';
 import { driverOf, send } from '../../statements/mysql-send.js';
 import { MYSQL2 } from './mysql2.js';
-import { unprotected, type Begin, type Gate, type Library, type Orm } from './orm.js';
+import { hasCheckoutHooks, unprotected, type Begin, type Gate, type Library, type Orm } from './orm.js';
 import { POSTGRES_JS } from './postgres-js.js';
 
 interface Drizzle {
@@ -76,7 +76,11 @@ function open(db: Drizzle): Library<Drizzle> {
     connections: limit === 0 ? undefined : limit,
     atTimeout: isKnownDriver ? 'disconnect' : undefined,
     fence,
-    lacksHooks: () => isKnownDriver && isOriginal(db, 'transaction') && isOriginal(db.session, 'transaction'),
+    lacksHooks: () =>
+      isKnownDriver &&
+      isOriginal(db, 'transaction') &&
+      isOriginal(db.session, 'transaction') &&
+      ![pool, pool.pool].some(hasCheckoutHooks),
     listen,
     hazard: db.$client === undefined ? unprotected(DRIZZLE, NO_POOL) : undefined,
   };
@@ -128,7 +132,8 @@ function relationalOn(session: unknown, builders: Fields): Fields {
  */
 const dropLostClients = oncePerPool((pool: Pool) => {
   const watched = new Set<PoolClient>();
-  const watch = (client: PoolClient): void => {
+  // With a declared parameter, `hasCheckoutHooks` would take it for the application's.
+  const watch = (...[client]: [PoolClient]): void => {
     if (!watched.has(client)) watched.add(client.on('error', dropClient));
   };
   const forget = (client: PoolClient): void => void watched.delete(client);

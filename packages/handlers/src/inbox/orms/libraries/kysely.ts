@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { kyselyExecutor } from '@strandline/outbox';
 import { beforeCall } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
@@ -10,7 +11,6 @@ import { endingOf } from './site.js';
 type Kysely = Parameters<typeof kyselyExecutor>[0] & {
   readonly isTransaction: boolean;
   transaction(): { readonly execute: Begin<Kysely> };
-  connection(): { execute<T>(work: (db: Kysely) => Promise<T>): Promise<T> };
   getExecutor(): { provideConnection(use: (connection: object) => Promise<void>): Promise<void> };
   withPlugin(plugin: {
     transformQuery(query: { readonly node: unknown }): unknown;
@@ -20,6 +20,8 @@ type Kysely = Parameters<typeof kyselyExecutor>[0] & {
 
 /** The methods of an executor that return another. */
 const DERIVING = ['withPlugin', 'withPlugins', 'withPluginAtFront', 'withoutPlugins'];
+/** A driver may make a new object for each checkout. */
+const MAX_WATCHED = 50;
 
 export const KYSELY: Orm<Kysely> = {
   package: 'kysely',
@@ -91,19 +93,31 @@ function fence(trx: Kysely, { check }: Gate): Kysely {
   return view;
 }
 
-/** The number of statements in an empty transaction. An application adds hooks by overriding methods of the driver, which is private. */
-function statementsOfEmpty(db: Kysely): Promise<number> {
-  return db.connection().execute(async (single) => {
-    let count = 0;
-    let stop = ignore;
-    await single.getExecutor().provideConnection((connection) => {
-      stop = beforeCall(connection, 'executeQuery', () => ((count += 1), null));
+/**
+ * The number of statements in an empty transaction, from the checkout of its connection on. Its hooks are `onReserveConnection` and the
+ * methods of the driver, which are both private. So transactions are repeated until one gets a connection that is being watched.
+ */
+async function statementsOfEmpty(db: Kysely): Promise<number> {
+  const own = new AsyncLocalStorage<{ count: number }>();
+  const watched = new Map<object, () => void>();
+  const note = (): null => {
+    const statements = own.getStore();
+    if (statements !== undefined) statements.count += 1;
+    return null;
+  };
+  const work = (trx: Kysely): Promise<void> =>
+    trx.getExecutor().provideConnection((connection) => {
+      watched.getOrInsertComputed(connection, () => beforeCall(connection, 'executeQuery', note));
       return Promise.resolve();
     });
-    await single
-      .transaction()
-      .execute(() => Promise.resolve())
-      .finally(stop);
-    return count;
-  });
+  try {
+    for (let size = 0; size < MAX_WATCHED; size += 1) {
+      const statements = { count: 0 };
+      await own.run(statements, () => db.transaction().execute(work));
+      if (watched.size === size) return statements.count;
+    }
+    return Infinity;
+  } finally {
+    for (const stop of watched.values()) stop();
+  }
 }

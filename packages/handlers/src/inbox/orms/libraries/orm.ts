@@ -1,8 +1,9 @@
+import { EventEmitter } from 'node:events';
 import type { Hazard } from '@strandline/core';
 import type { InboxAdapter } from '../../common/adapter.js';
 import type { AroundEffect } from '../../common/database.js';
 import type { Listen } from '../../common/listeners.js';
-import type { Fields } from '../../common/members.js';
+import { isOriginal, offers, type Fields } from '../../common/members.js';
 import type { UseWatch } from '../../common/use-watch.js';
 import { installedVersion } from '../../../installed.js';
 import type { Site } from './site.js';
@@ -96,6 +97,17 @@ export type Begin<Tx> = (work: (tx: Tx) => Promise<void>) => Promise<unknown>;
 
 /** An executor needs its dialect only to place parameters, and the inbox's statements have none. */
 export const ANY_DIALECT = 'postgres';
+
+/**
+ * Whether a pool of pg or mysql2 may prepare or reset a connection at each checkout. A listener without parameters only counts, as
+ * those of OpenTelemetry do.
+ */
+export function hasCheckoutHooks(pool: unknown): boolean {
+  if (!(pool instanceof EventEmitter)) return false;
+  const listeners = [...pool.listeners('acquire'), ...pool.listeners('release')];
+  const method = offers(pool, 'getConnection') ? 'getConnection' : 'connect';
+  return !isOriginal(pool, method) || listeners.some(({ length }) => length > 0);
+}
 
 /** @param problem what a missing member has switched off */
 export function unprotected(orm: Pick<Orm, 'package' | 'tested'>, problem: string): Hazard {

@@ -5,7 +5,7 @@ import { ignore } from '../../common/database.js';
 import { notShared } from '../../common/errors.js';
 import { fieldsOf, isOriginal, offers, type Fields } from '../../common/members.js';
 import { UNKNOWN, watchCalls } from '../../common/use-watch.js';
-import type { Gate, Library, Orm } from './orm.js';
+import { hasCheckoutHooks, type Gate, type Library, type Orm } from './orm.js';
 import type { Ending } from './site.js';
 
 /** Milliseconds: the longest delay of a timer. `handlerTimeout` limits the transaction instead. */
@@ -116,8 +116,7 @@ function open(client: Prisma): Library<Prisma> {
   return {
     transaction,
     fence: (tx, gate) => (isPlain() ? (fence(fieldsOf(tx), gate) as Prisma | null) : null),
-    lacksHooks: () =>
-      isPlain() && !mayEndUnasked() && (!config?.adapter || isOriginal(config.adapter, 'connect')),
+    lacksHooks: () => isPlain() && !mayEndUnasked() && (!config?.adapter || isPlainAdapter(config.adapter)),
     runSql: (tx, sql) => run(tx, sql, []),
     runBound: run,
     outside: client,
@@ -126,6 +125,11 @@ function open(client: Prisma): Library<Prisma> {
       return mayEndUnasked();
     },
   };
+}
+
+/** The driver adapter keeps a pool that the application has given it in a private field. */
+function isPlainAdapter(adapter: unknown): boolean {
+  return isOriginal(adapter, 'connect') && !Object.values(fieldsOf(adapter)).some(hasCheckoutHooks);
 }
 
 /**
