@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startPgBouncer, startPostgres } from '@strandline/servers';
 import { databaseKinds, ormPackages, waitUntil } from '@strandline/test-kit';
+import type { Pool } from 'pg';
 import { inbox, type InboxAdapter } from 'strandline';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { DEFAULT_SESSION, sessionOf } from '../shared/inbox-adapters.js';
@@ -181,7 +182,7 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
     });
 
     test.runIf(isPostgres)('no event waits behind a slow commit', async () => {
-      const holder = await (db.open(1).pool as import('pg').Pool).connect();
+      const holder = await (db.open(1).pool as Pool).connect();
       await holder.query('BEGIN; INSERT INTO deferred VALUES (7)');
       const done = stage.run({
         events: 20,
@@ -212,7 +213,9 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
         await using own = await Backlogs.open(orm, db, { useTextProtocol: true });
         const { rows } = await own.count({
           events: 14,
-          effect: ({ n, attempt }) => n === 6 && attempt === 1 && own.cutAfter(text),
+          effect: ({ n, attempt }) => {
+            if (n === 6 && attempt === 1) own.cutAfter(text);
+          },
         });
         expect([rows, own.cuts]).toEqual([own.once(14), 1]);
       },
@@ -302,7 +305,7 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
       const adapter: InboxAdapter<Tx> = {
         runSql: run,
         transaction: async (work) =>
-          orm === 'kysely' ? (original?.() as Tx)['execute']?.(work) : original?.(work),
+          await (orm === 'kysely' ? (original?.() as Tx | undefined)?.['execute']?.(work) : original?.(work)),
       };
       const hooked = new Proxy(client, {
         get(target, name) {
@@ -349,7 +352,8 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
               'pool: pool as never',
               `$&, onReserveConnection: (one) => one.executeQuery(sql.raw('${reset}').compile(db))`,
             );
-          if (orm === 'prisma' && !isPostgres) return source.replace('allowPublicKeyRetrieval', 'resetAfterUse: true, $&');
+          if (orm === 'prisma' && !isPostgres)
+            return source.replace('allowPublicKeyRetrieval', 'resetAfterUse: true, $&');
           return `${source}pool.on('acquire', (one) => one.query('${reset}', () => {}));`;
         };
         await using own = await Backlogs.open(orm, db, { edit }, 3, false);

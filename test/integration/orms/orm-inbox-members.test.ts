@@ -139,8 +139,8 @@ test.each(OF_FENCE)('Prisma without %s has no fence, and so no chain', async (me
     new Proxy(owner, { get: (target, name) => (name === member ? undefined : Reflect.get(target, name)) });
   const [whole, lacking] = [libraryOf(app.client), libraryOf(hide(app.client))];
   const views: unknown[] = [];
-  await whole?.transaction(
-    async (tx) => void views.push(whole.fence?.(tx, gate), lacking?.fence?.(hide(tx as object), gate)),
+  await whole?.transaction((tx) =>
+    Promise.resolve(void views.push(whole.fence?.(tx, gate), lacking?.fence?.(hide(tx as object), gate))),
   );
   expect(views.map((view) => view === null)).toEqual([false, true]);
 });

@@ -26,7 +26,8 @@ describe.each(['mysql', 'mariadb'] as const)('the fingerprints that %s computes'
     const outbox = { table: 't', id: 'id', key: 'k', type: 'type', payload: 'payload', ...mapping };
     const request = { pipeline: 'fingerprints', log: new TestLog(), signal: new AbortController().signal };
     const reader =
-      (await mysql({ url: db.url, outbox, foldKeys }).outbox(request)) ?? expect.fail('no reader');
+      (await mysql({ url: db.url, outbox, ...(foldKeys !== undefined && { foldKeys }) }).outbox?.(request)) ??
+      expect.fail('no reader');
     try {
       const events = (await reader.read(IDS.map((id) => referenceOf(id, 'p', 1)))).filter(
         (event): event is OutboxEvent => event !== null && event.id !== '4',
@@ -45,7 +46,7 @@ describe.each(['mysql', 'mariadb'] as const)('the fingerprints that %s computes'
     ['JSON', { payload: 'json' }, {}],
     ['an integer key', { k: 'int unsigned' }, {}],
     ['padded and three-byte text', { k: 'char(9)', type: 'char(9) charset utf8mb3' }, {}],
-    ['no content', {}, { type: undefined, payload: undefined }],
+    ['no content', {}, { type: undefined, payload: undefined } as never],
     ['keys of any characters', {}, {}, "(1, '', '', ''), (2, '1 😀 ', '😀', '\0'), (3, '\uFFFD', 'a', 'b')"],
   ])('are those of the events, with %s', async (_, columns, mapping, rows) => {
     const { computed, ofEvents } = await read(columns, mapping, rows);

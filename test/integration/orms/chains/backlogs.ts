@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { TcpProxy, TestLog, waitUntil } from '@strandline/test-kit';
 import { inbox, listen, type Effect } from 'strandline';
 import { runPipeline } from 'strandline/testing';
-import { vi } from 'vitest';
+import { expect, vi } from 'vitest';
 import { cellsOf } from '../../../../packages/handlers/src/inbox/common/sql.js';
 import type { Handle, InboxDatabase } from '../../shared/inbox-database.js';
 import { AppFolder, type AppOptions, type OrmApp, type Tx } from '../outbox-libraries/orm-apps.js';
@@ -112,7 +112,7 @@ export class Backlogs implements AsyncDisposable {
 
   readonly effect: Effect<Tx> = async (tx, { payload }, { attempt }) => {
     const { run, n } = payload as Pick<Scene, 'run' | 'n'>;
-    const { effect, runs, notes, shared } = this.#running.get(run) as Running;
+    const { effect, runs, notes, shared } = this.#running.get(run) ?? expect.fail('no such backlog');
     runs[n] = (runs[n] ?? 0) + 1;
     await this.app.pay(tx, run, n);
     const sql = (text: string): Promise<unknown> => this.app.run(tx, text);
@@ -143,7 +143,7 @@ export class Backlogs implements AsyncDisposable {
       return () => tx['executeQuery']?.(query);
     }
     const { payments } = this.app as unknown as Tx;
-    const query = (tx['insert']?.(payments) as Tx)['values']?.({ orderId: run, cents: 0 });
+    const query = (tx['insert']?.(payments) as Tx | undefined)?.['values']?.({ orderId: run, cents: 0 });
     return () => query;
   }
 

@@ -80,7 +80,7 @@ function open(db: Drizzle): Library<Drizzle> {
       isKnownDriver &&
       isOriginal(db, 'transaction') &&
       isOriginal(db.session, 'transaction') &&
-      ![pool, pool.pool].some(hasCheckoutHooks),
+      ![pool, db.$client?.pool].some(hasCheckoutHooks),
     listen,
     hazard: db.$client === undefined ? unprotected(DRIZZLE, NO_POOL) : undefined,
   };
