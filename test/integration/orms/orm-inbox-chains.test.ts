@@ -134,6 +134,21 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
       expect([chained.rows, new Set(chained.notes)]).toEqual([stage.once(14), new Set(['refused'])]);
     });
 
+    // Prisma passes such a property on to its client, with or without chains.
+    test.runIf(orm !== 'prisma')(
+      "a property that an effect sets on tx is not on the next one's",
+      async () => {
+        const { notes } = await stage.count({
+          events: 14,
+          effect({ n, tx, notes: seen }) {
+            seen.push('pending' in tx);
+            Object.assign(tx, { pending: [n] });
+          },
+        });
+        expect(new Set(notes)).toEqual(new Set([false]));
+      },
+    );
+
     test.runIf(orm === 'prisma')('an operation that outlasts its effect ends the chain', async () => {
       const [chained, apart] = await stage.compare({
         events: 14,

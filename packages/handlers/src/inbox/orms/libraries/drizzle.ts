@@ -104,7 +104,9 @@ function fence(tx: Drizzle, { check }: Gate): Drizzle {
     typeof client === 'object' && client !== null
       ? Object.create(tx.session ?? null, { client: { value: new Proxy(client, { get: checked }) } })
       : tx.session;
-  return new Proxy(tx, {
+  // A copy, because an effect may keep its own state on `tx`, which the next one of a chain must not find.
+  const own = Object.assign(Object.create(Reflect.getPrototypeOf(tx)) as Drizzle, tx);
+  return new Proxy(own, {
     get(target, name): unknown {
       check();
       if (name === 'session') return session;
