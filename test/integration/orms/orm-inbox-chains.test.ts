@@ -150,6 +150,7 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
     );
 
     test.runIf(orm === 'prisma')('an operation that outlasts its effect ends the chain', async () => {
+      const end = gate();
       const [chained, apart] = await stage.compare({
         events: 14,
         async effect({ n, attempt, run, tx }) {
@@ -157,15 +158,16 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
           const begun = gate();
           const work = async (own: Tx) => {
             begun.open();
-            await delay(50);
+            await end.promise;
             await stage.app.pay(own, run, 0);
           };
           stage.app.nested(tx, work).catch(ignore);
           await begun.promise;
         },
       });
-      expect(chained.rows).toEqual(apart.rows);
-      expect(chained.errors).toEqual(apart.errors);
+      end.open();
+      expect(chained).toEqual(apart);
+      expect(chained.errors).toEqual({ 6: 'INBOX_COMMIT' });
     });
 
     test('events that are recorded already are skipped', async () => {
