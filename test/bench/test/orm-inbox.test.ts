@@ -62,7 +62,7 @@ test('the workload distant has processes of its own, on Postgres only', () => {
 
 test('--lane narrows only the lists that it names', () => {
   expect(entriesOf('mysql', ['prisma', 'latency'])).toEqual(
-    ['inbox', 'shared', 'skip-locked'].map((contestant) => ({
+    ['inbox', 'unchained', 'shared', 'skip-locked'].map((contestant) => ({
       orm: 'prisma',
       contestant,
       workloads: ['latency'],
