@@ -91,7 +91,6 @@ export class Committer {
   #error: unknown = null;
   #mustRewrite = false;
   #isPreparing = false;
-  #hasAllEvents = false;
   /** Something waits until this many settled events are saved. */
   #awaited = 0;
   /** How many settled events were saved beyond an offset that had to stay. */
@@ -152,17 +151,10 @@ export class Committer {
     return !this.available || this.#offsetStore.isFailing || this.#sqlStore.isFailing;
   }
 
-  /** Commits early when half a window is unsaved, or the stream's last event has settled. */
+  /** Commits early when half a window is unsaved. */
   hurry(): void {
-    if (!this.available || this.#pending !== null || this.#stopped) return;
-    const isOver = this.#hasAllEvents && this.#context.executor.progress.unsettled === 0;
-    if (isOver || this.unsaved >= this.#hurryAt) void this.commit();
-  }
-
-  /** For a stream that has no further event, and ends only once all are saved. */
-  hurryAtEnd(): void {
-    this.#hasAllEvents = true;
-    this.hurry();
+    if (this.available && this.#pending === null && !this.#stopped && this.unsaved >= this.#hurryAt)
+      void this.commit();
   }
 
   /** Commits even if nothing has moved. Never rejects; a commit that fails is retried as usual. */

@@ -182,9 +182,8 @@ export class ControlSync {
     if (isChanged) this.#quickPolls = QUICK_POLLS.count;
     if (held.some(isReplays)) {
       this.replayHoldsAdded += 1;
-      // Most running handlers end within the delay, and the replay then need not wait for a second report.
-      const isBusy = replayHolds({ held }).some(({ key }) => key === undefined || executor.strands.has(key));
-      setTimeout(() => this.#parts.onReplayHold?.(), isBusy ? QUICK_POLLS.interval : 0).unref();
+      // Not at once: most running handlers end meanwhile, and the replay need not wait for a second report.
+      setTimeout(() => this.#parts.onReplayHold?.(), QUICK_POLLS.interval).unref();
     }
     for (const [{ replay, key }, ...others] of byReplay(replayHolds({ held }))) {
       const keys = others.length > 0 ? { count: others.length + 1 } : key === undefined ? {} : { key };

@@ -35,15 +35,6 @@ describe('a replay', () => {
     expect(harness.log.readers.every(({ closed }) => closed > 0)).toBe(true);
   });
 
-  it.each([
-    ['has handled its last event', {}],
-    ['has no event to handle', { filter: () => false }],
-  ])('does not wait for the commit interval once it %s', async (_, options) => {
-    await using pipeline = new ReplayHarness().define({ ...options, commitInterval: 3_600_000 });
-    const replay = await pipeline.replay({ from: 'earliest' });
-    expect(await replay.finished).toMatchObject({ state: 'completed' });
-  });
-
   it('reads from the oldest event to the end of the log at its start', async () => {
     const harness = new ReplayHarness();
     harness.log.idleUntil = 12;

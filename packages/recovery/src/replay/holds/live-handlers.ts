@@ -14,8 +14,6 @@ import type { ReplayHost } from './hold-store.js';
 
 /** Milliseconds. */
 const POLL_INTERVAL = 100;
-/** A wait begins with shorter pauses, because the owner usually answers sooner, and each group of keys waits for it. */
-const FIRST_POLL = 15;
 const ACTIVE: ReadonlySet<string> = new Set(['starting', 'standby', 'running', 'stopping']);
 /** Of three successive reports, the last was certainly made after the first was read. */
 const REPORTS = 3;
@@ -121,9 +119,8 @@ export class LiveHandlers {
       signal.throwIfAborted();
       const found = blocker();
       if (found === undefined) return;
-      const waited = performance.now() - since;
-      if (waited >= this.#timeout) throw busyError(found);
-      await pause(Math.min(POLL_INTERVAL, FIRST_POLL + waited / 8), signal);
+      if (performance.now() - since >= this.#timeout) throw busyError(found);
+      await pause(POLL_INTERVAL, signal);
     }
   }
 

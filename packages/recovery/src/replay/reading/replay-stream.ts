@@ -32,7 +32,6 @@ export class ReplayStream implements SourceStream {
   readonly slice: LogSlice;
   /** The session has admitted every event of the slice. */
   isAdmitted = false;
-  onAdmitted: (() => void) | undefined;
   /** Never aborts: only a fenced commit reveals a takeover. */
   readonly lost: AbortSignal = new AbortController().signal;
   readonly #reader: LogReader;
@@ -60,7 +59,6 @@ export class ReplayStream implements SourceStream {
     if (this.isDone) return;
     yield* this.slice.read();
     this.isAdmitted = this.slice.isOver;
-    if (this.isAdmitted) this.onAdmitted?.();
     while (this.#awaitsCommit()) await this.#changed.wait();
   }
 

@@ -119,9 +119,6 @@ export class HandlerWork implements ReplayWork {
         return 'skip';
       },
     });
-    stream.onAdmitted = (): void => {
-      this.#session.committer.hurryAtEnd();
-    };
     this.#session.witnesses.adopt(options.witnesses?.inherited);
     this.#holds = obeysHolds(request) ? new OperatorHolds(config, this.#session, log) : null;
   }
