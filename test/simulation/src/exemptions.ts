@@ -290,7 +290,7 @@ export const EXEMPTIONS = {
   unacceptedReformat: {
     page: 'docs/runbooks/schema-change.md',
     sentence: 'Until you accept the new texts, keys cannot be rebuilt, and a repair stops to ask.',
-    neededBy: ['recovery', 'the rows were reformatted between a failover and the check of the new log'],
+    neededBy: ['recovery', 'a repair reads a reformatted row whose text is restored before it is handled'],
   },
   unreplayableRange: {
     page: 'docs/guides/replay.md',
