@@ -188,6 +188,7 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     const signal = a.signals.get(held);
     await waitUntil('the signal is aborted', () => signal?.aborted === true);
     expect(signal?.reason).toBeInstanceOf(OwnershipLostError);
+    const { epoch } = newer.status();
     // The handler ignores its signal. Until it ends, this process is neither the owner nor a standby.
     await newer.stop();
     const more = await outbox.insert(rowsOf('stubborn', 'other'));
@@ -202,7 +203,9 @@ describe.each(databaseKinds)('%s: a former owner that has lost its connection', 
     a.release('stubborn');
     expect(a.started).toEqual([held, ...more]);
     expect(a.overlaps).toEqual([]);
-    expect(pipelines.savedOffset('app')?.epoch).toBe(3);
+    // An opening that exceeds one of the short timeouts after its claim is repeated, and uses up an epoch.
+    expect(former.status().epoch).toBeGreaterThan(epoch ?? Infinity);
+    expect(pipelines.savedOffset('app')?.epoch).toBe(former.status().epoch);
     await former.stop();
   });
 
