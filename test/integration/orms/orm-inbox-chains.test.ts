@@ -371,7 +371,8 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
             );
           if (orm === 'prisma' && !isPostgres)
             return source.replace('allowPublicKeyRetrieval', 'resetAfterUse: true, $&');
-          return `${source}pool.on('acquire', (one) => one.query('${reset}', () => {}));`;
+          // The listener declares no parameter, as after a wrapper for tracing.
+          return `${source}pool.on('acquire', (...args) => args[0].query('${reset}', () => {}));`;
         };
         await using own = await Backlogs.open(orm, db, { edit }, 3, false);
         const effect = async ({ sql, value, notes }: Scene) => {

@@ -8,7 +8,15 @@ import { watchCalls, watchSocket } from '../../common/use-watch.js';
 import { isPostgresPool } from '../../pools/recognize.js';
 import { driverOf, send } from '../../statements/mysql-send.js';
 import { MYSQL2 } from './mysql2.js';
-import { hasCheckoutHooks, unprotected, type Begin, type Gate, type Library, type Orm } from './orm.js';
+import {
+  hasCheckoutHooks,
+  OWN_LISTENERS,
+  unprotected,
+  type Begin,
+  type Gate,
+  type Library,
+  type Orm,
+} from './orm.js';
 import { POSTGRES_JS } from './postgres-js.js';
 
 interface Drizzle {
@@ -134,10 +142,10 @@ function relationalOn(session: unknown, builders: Fields): Fields {
  */
 const dropLostClients = oncePerPool((pool: Pool) => {
   const watched = new Set<PoolClient>();
-  // With a declared parameter, `hasCheckoutHooks` would take it for the application's.
-  const watch = (...[client]: [PoolClient]): void => {
+  const watch = (client: PoolClient): void => {
     if (!watched.has(client)) watched.add(client.on('error', dropClient));
   };
+  OWN_LISTENERS.add(watch);
   const forget = (client: PoolClient): void => void watched.delete(client);
   pool.on('error', ignore).on('acquire', watch).on('remove', forget);
   return () => {

@@ -98,15 +98,15 @@ export type Begin<Tx> = (work: (tx: Tx) => Promise<void>) => Promise<unknown>;
 /** An executor needs its dialect only to place parameters, and the inbox's statements have none. */
 export const ANY_DIALECT = 'postgres';
 
-/**
- * Whether a pool of pg or mysql2 may prepare or reset a connection at each checkout. A listener without parameters only counts, as
- * those of OpenTelemetry do.
- */
+/** The inbox's own listeners on a pool, which send nothing. */
+export const OWN_LISTENERS = new WeakSet<object>();
+
+/** Whether a pool of pg or mysql2 may prepare or reset a connection at each checkout. */
 export function hasCheckoutHooks(pool: unknown): boolean {
   if (!(pool instanceof EventEmitter)) return false;
   const listeners = [...pool.listeners('acquire'), ...pool.listeners('release')];
   const method = offers(pool, 'getConnection') ? 'getConnection' : 'connect';
-  return !isOriginal(pool, method) || listeners.some(({ length }) => length > 0);
+  return !isOriginal(pool, method) || listeners.some((listener) => !OWN_LISTENERS.has(listener));
 }
 
 /** @param problem what a missing member has switched off */
