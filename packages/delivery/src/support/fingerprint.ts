@@ -30,7 +30,12 @@ type Row =
   | { readonly key: string; readonly checksum: number; readonly type?: string | undefined };
 
 /** When the mappings last changed, in ISO 8601, or empty. Older checksums cannot be compared with those of a row. */
-export type MappingChanges = Readonly<Record<'keysChangedAt' | 'contentsChangedAt', string>>;
+export interface MappingChanges {
+  readonly keysChangedAt: string;
+  readonly contentsChangedAt: string;
+  /** Older checksums may be those of 0.2.0, which left the type out. Undefined if any may be. */
+  readonly typesSince?: string | undefined;
+}
 
 /** MySQL's `fingerprint-cell.ts` has the same in SQL. */
 export function checksumOf({ payloadText, type }: Pick<OutboxEvent, 'payloadText' | 'type'>): number {
@@ -56,7 +61,15 @@ export function fingerprintOf(
 export function differs(record: Recorded, row: Row, changes: Partial<MappingChanges> = {}): boolean {
   const { key, content } = fingerprintOf(record, changes);
   if (key !== null && key !== keyChecksumOf(row.key)) return true;
-  if (content !== null) return !hasChecksum(row, content);
+  if (content !== null) {
+    if (checksumIn(row) === content) return false;
+    const mayLackType = changes.typesSince === undefined || precedes(record, changes.typesSince);
+    return !(
+      mayLackType &&
+      'payloadText' in row &&
+      checksumOf({ payloadText: row.payloadText, type: null }) === content
+    );
+  }
   // An undeliverable row has no checksum, because it may be corrected. A correction keeps the type, if that could be read.
   const type = precedes(record, changes.contentsChangedAt ?? '') ? null : record.content?.type;
   const isUnread =
@@ -67,13 +80,11 @@ export function differs(record: Recorded, row: Row, changes: Partial<MappingChan
 /** Whether the record has both parts of its fingerprint, and the row has them too. */
 export function isIdentical(record: Recorded, row: Row): boolean {
   const { key, content } = fingerprintOf(record);
-  return key === keyChecksumOf(row.key) && content !== null && hasChecksum(row, content);
+  return key === keyChecksumOf(row.key) && content === checksumIn(row);
 }
 
-/** Earlier releases left the type out of the checksum. */
-function hasChecksum(row: Row, checksum: number): boolean {
-  if (!('payloadText' in row)) return row.checksum === checksum;
-  return checksumOf(row) === checksum || crc32(row.payloadText ?? '') === checksum;
+function checksumIn(row: Row): number {
+  return 'payloadText' in row ? checksumOf(row) : row.checksum;
 }
 
 /** A record without a time may precede any change. */

@@ -35,6 +35,7 @@ const ENTRY: HistoryEntry = {
   ...at(5),
 };
 const BROKEN = { ...ENTRY, checksum: UNDELIVERABLE_CHECKSUM, content: row() };
+const UNTYPED = { ...ENTRY, checksum: crc32('{}') };
 const KEYLESS = { ...BROKEN, key: UNKNOWN_KEY };
 const [UPDATED, JSONB] = [row({ payloadText: '{}' }), row({ payloadText: '{"a": 2, "b": 1}' })];
 const OF_B = row({ key: 'b' });
@@ -43,7 +44,9 @@ test.each<[string, boolean, ...Parameters<typeof differs>]>([
   ['the row is untouched', false, ENTRY, row()],
   ['it is read from the table later', false, ENTRY, row(at(9))],
   ['its column became jsonb', true, ENTRY, JSONB],
-  ['the checksum is from before it covered the type', false, { ...ENTRY, checksum: crc32('{}') }, UPDATED],
+  ['the checksum is from before it covered the type', false, UNTYPED, UPDATED],
+  ['it may be that old', false, UNTYPED, UPDATED, { typesSince: time(6) }],
+  ['it is not, and a new row has a type', true, UNTYPED, UPDATED, { typesSince: time(4) }],
   ['the payload was updated', true, ENTRY, UPDATED],
   ['a new row has another type', true, ENTRY, row({ type: 'sent' })],
   ['a new row has another key', true, ENTRY, OF_B],
@@ -78,6 +81,7 @@ test.each<[string, boolean, ...Parameters<typeof differs>]>([
 test('a row is identical only to a record with a whole fingerprint', () => {
   const records = [ENTRY, expired(ENTRY), BROKEN, { checksum: ENTRY.checksum }, { ...ENTRY, key: 'b' }];
   expect(records.map((record) => isIdentical(record, row()))).toEqual([true, true, false, false, false]);
+  expect(isIdentical(UNTYPED, UPDATED)).toBe(false);
 });
 
 const TABLE = 'snapshot:["outbox","7"]';

@@ -22,6 +22,7 @@ import {
   SERVER_SINCE,
   SERVERS,
   TABLE_MARK,
+  TYPES_SINCE,
   type Doubt,
   type GapNote,
   type LoneDoubt,
@@ -110,7 +111,11 @@ export class HistoryNotes {
 
   /** @param mapping the mapping by which the rows are read */
   mappingChanges(mapping: KeyMapping | undefined): MappingChanges {
-    return { keysChangedAt: this.keysChangedAt, contentsChangedAt: this.contentsChangedAt(mapping) };
+    return {
+      keysChangedAt: this.keysChangedAt,
+      contentsChangedAt: this.contentsChangedAt(mapping),
+      typesSince: this.all.get(TYPES_SINCE) ?? undefined,
+    };
   }
 
   /** Whether the row of an expired entry was deleted, so that the event has left no trace. */
@@ -178,6 +183,7 @@ export class HistoryNotes {
   }
 
   async setContents(mapping: KeyMapping | undefined): Promise<void> {
+    if (!this.all.has(TYPES_SINCE)) await this.all.set(TYPES_SINCE, new Date().toISOString());
     const contents = mapping?.contents ?? {};
     if (JSON.stringify(contents) === JSON.stringify(this.all.get(CONTENTS) ?? {})) return;
     const changedAt = this.contentsChangedAt(mapping);

@@ -34,6 +34,8 @@ export const KEYS_CHANGED = kind('keys changed', { note: TIME });
 export const CONTENTS = kind('contents', { note: json(z.record(text, text)) });
 /** Entries from before this time have the checksums of other `CONTENTS`. The owner, 0.3.0. */
 export const CONTENTS_CHANGED = kind('contents changed', { note: TIME });
+/** Later entries have checksums that cover the type. That of an earlier one may be of 0.2.0, which did not. The owner, 0.8.0. */
+export const TYPES_SINCE = kind('types since', { note: TIME });
 /** The latest servers whose logs the pipeline has read, oldest first. The owner, 0.4.0. */
 export const SERVERS = kind('servers', { note: json(z.array(identity)) });
 /** Where the history ended when an owner came to this server from another one. The owner, 0.5.0. */

@@ -74,6 +74,7 @@ const STORIES: { story: string; play: (lists: RecordingLists) => Promise<void>; 
     calls: [
       'read notes',
       `keys changed = ${NOW}`,
+      `types since = ${NOW}`,
       'contents = {"outbox":"a"}',
       `contents changed = ${NOW}`,
       'contents = {"outbox":"b"}',
