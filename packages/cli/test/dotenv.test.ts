@@ -33,9 +33,16 @@ test.each([
   ['LF', Buffer.from(LINES.join('\n'))],
   ['a byte order mark and CRLF', Buffer.from(`\uFEFF${LINES.join('\r\n')}\r\n`)],
   ['CR', Buffer.from(LINES.join('\r'))],
-  ['UTF-16', Buffer.from(`\uFEFF${LINES.join('\r\n')}`, 'utf16le')],
 ])('an env file with %s loses no variable', async (_, content) => {
   expect(await load(content)).toEqual({ variables: VARIABLES, lines: [] });
+});
+
+test.each([
+  ['UTF-16', Buffer.from('\uFEFFA=1', 'utf16le'), 1],
+  ['UTF-16 without a byte order mark', Buffer.from('A=1', 'utf16le'), 1],
+  ['Windows-1252', Buffer.from('A=1\r\nB=é', 'latin1'), 2],
+])('an env file in %s is refused with its line', async (_, content, line) => {
+  await expect(load(content)).rejects.toThrow(`is not valid UTF-8, in line ${String(line)}.`);
 });
 
 test('a line that is not read whole is reported, and does not affect the next one', async () => {

@@ -5,6 +5,4 @@ export const SAVED_AS: readonly (readonly [name: string, encode: (text: string) 
   ['CRLF', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
   ['CR', (text) => Buffer.from(text.replaceAll('\n', '\r'))],
   ['a byte order mark', (text) => Buffer.from(withBom(text))],
-  ['UTF-16LE', (text) => Buffer.from(withBom(text), 'utf16le')],
-  ['UTF-16BE', (text) => Buffer.from(withBom(text), 'utf16le').swap16()],
 ];

@@ -1,5 +1,4 @@
 import { invariant, RateLimiter, type Source } from '@strandline/core';
-import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import type { PipelineConfig } from './config/config.js';
 import { withDefaults } from './config/defaults.js';
@@ -25,7 +24,6 @@ export function configure(options: AnyPipelineOptions | LoadingPipelineOptions):
   const { retryable } = retry;
   const mistakes = new Mistakes(parsed.onMistake === 'fail');
   mistakes.lacksTypes = (source as Partial<Source>).keyMapping?.lacksTypes === true;
-  refuseInvalidText(mistakes.fails);
   const pool =
     threads &&
     new ThreadPool({ threads, handlerTimeout, batch, hasGroups: parsed.groups !== undefined, mistakes });

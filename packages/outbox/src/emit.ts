@@ -65,7 +65,7 @@ export async function emitEvent<Schemas extends EventSchemas | undefined = undef
   ].filter((field) => field !== null);
   const place = placeOf(executor);
   // As text: some libraries have no type for an LSN.
-  const sql = `select pg_logical_emit_message(true, cast(${place(1)} as text), cast(${place(2)} as text))::text as lsn`;
+  const sql = `select pg_logical_emit_message(true, cast(${place(1)} as text), convert_to(cast(${place(2)} as text), 'UTF8'))::text as lsn`;
   await executor.run(sql, [prefix, `{${fields.join(',')}}`]);
   return id;
 }

@@ -65,9 +65,7 @@ describe('the content of a message', () => {
   it('is undeliverable beyond the nesting limit', () => {
     const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
     expect(map(`{"key":"k","payload":${nested(999)}}`).payloadText).toBe(nested(999));
-    expect(() => map(`{"key":"k","payload":${nested(11_000)}}`)).toThrow(
-      /nested more than 10000 levels deep/,
-    );
+    expect(() => map(`{"key":"k","payload":${nested(100_000)}}`)).toThrow(/too deeply nested/);
   });
 
   it('keeps falsy payloads', () => {

@@ -104,15 +104,6 @@ describe.each([
 ])('Windows-1252 in %s', (_, file, filesOf) => {
   const message = new RegExp(`${file} is not valid UTF-8, in line \\d`);
 
-  test('gets a warning with the option', async () => {
-    await using folder = project({ 'app.env': '', ...filesOf("onMistake: 'warn',") });
-    const run = folder.start(['run', '--dotenv', 'app.env']);
-    await run.says('ready: ');
-    run.child.kill('SIGTERM');
-    expect(await run.exitCode()).toBe(0);
-    expect(run.stderr).toMatch(message);
-  });
-
   test('is refused', async () => {
     await using folder = project({ 'app.env': '', ...filesOf('') });
     const { code, stderr } = await ended(folder.start(['run', '--dotenv', 'app.env']));

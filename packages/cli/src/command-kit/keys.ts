@@ -1,5 +1,4 @@
-import { readThrown } from '@strandline/core';
-import { readTextFile, refuseInvalidText } from '@strandline/core/files';
+import { readTextFile } from '@strandline/core/files';
 import type { Pipeline } from '@strandline/pipeline';
 import { CliError } from '../errors.js';
 
@@ -21,7 +20,6 @@ export async function namedKeys(
   { key, keysFile }: KeyFlags,
 ): Promise<string[] | undefined> {
   const given = keysFile === undefined ? key : [key ?? [], readKeys(keysFile)].flat();
-  refuseInvalidText();
   if (given === undefined) return undefined;
   const named = new Set<string>();
   for (const text of [given].flat()) named.add(await pipeline.resolveKey(text, { searchesHistory: true }));
@@ -30,16 +28,12 @@ export async function namedKeys(
 
 /** Blank lines are ignored. In any other line, spaces belong to the key. */
 function readKeys(file: string): string[] {
-  try {
-    return readTextFile(file)
-      .split('\n')
-      .filter((line) => line.trim() !== '');
-  } catch (cause) {
-    throw new CliError(
-      'CLI_FILE',
-      `Cannot read the keys in ${file} (${readThrown(cause).code ?? 'unknown error'}).`,
-      'Name a text file that has one key on each line.',
-      { cause },
-    );
-  }
+  const remedy = 'Name a text file that has one key on each line.';
+  return readTextFile(
+    file,
+    (cause) =>
+      new CliError('CLI_FILE', `Cannot read the keys in ${file} (${String(cause.code)}).`, remedy, { cause }),
+  )
+    .split('\n')
+    .filter((line) => line.trim() !== '');
 }

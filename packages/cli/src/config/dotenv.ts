@@ -3,7 +3,7 @@
  * variable is set, it is the first default file that has this variable. Exported variables take precedence over the file.
  */
 import { readFileSync, statSync } from 'node:fs';
-import { decodeTextFile, StrandlineError } from '@strandline/core';
+import { StrandlineError } from '@strandline/core';
 import { readTextFile } from '@strandline/core/files';
 import { parse } from 'dotenv';
 import { CliError } from '../errors.js';
@@ -39,8 +39,8 @@ export function defaultEnvFile(exported: Variables, warn?: Warn): string | undef
     try {
       // In a Python project, `.env` is often a directory.
       if (statSync(file, { throwIfNoEntry: false })?.isDirectory() !== false) continue;
-      // A wrong encoding matters only in the file that is loaded, which then reports it. UTF-16 without a byte order mark has NULs.
-      const text = decodeTextFile(readFileSync(file)).replaceAll('\0', '');
+      // A wrong encoding matters only in the file that is loaded, which then reports it. So the name must be found in UTF-16 too.
+      const text = readFileSync(file, 'utf8').replaceAll(/[\0\uFFFD]/g, '');
       if (isSet(parse(text), ROLE_VARIABLE)) return file;
     } catch {
       // The next file may be another environment's. This is no error, because a service manager may have exported this one.
@@ -89,11 +89,9 @@ export function unloadEnvFile(): void {
 }
 
 function textOf(file: string): string {
-  try {
-    return readTextFile(file);
-  } catch (cause) {
-    const remedy =
-      'Correct the path after --dotenv. In a new clone, strandline setup writes .env.strandline.';
-    throw new CliError('CLI_FILE', `${file} cannot be read.`, remedy, { cause });
-  }
+  const remedy = 'Correct the path after --dotenv. In a new clone, strandline setup writes .env.strandline.';
+  return readTextFile(
+    file,
+    (cause) => new CliError('CLI_FILE', `${file} cannot be read.`, remedy, { cause }),
+  );
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { decodeTextFile } from '@strandline/core';
+import { decodeTextFile } from '@strandline/core/files';
 import type { ConnectionTarget } from '@strandline/source-kit/setup';
 import { CliError } from '../errors.js';
 import { loginOf, refuseReference, relationTo, shownUrl, urlOf } from './connection-url.js';
@@ -197,9 +197,9 @@ function passwordOf(url: string | null): string | null {
   return password === '' ? null : password;
 }
 
-/** The text of a file; empty when there is none. Throws `CLI_INIT_FILE`. */
+/** The text of a file; empty when there is none. Throws `CLI_INIT_FILE` and `PIPELINE_ENCODING`. */
 export function textOf(file: string): string {
-  return decodeTextFile(bytesOf(file));
+  return decodeTextFile(bytesOf(file), file);
 }
 
 export function bytesOf(file: string): Buffer {

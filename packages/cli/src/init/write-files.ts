@@ -64,11 +64,11 @@ function ignore(folder: string, pattern: string): void {
 
 /**
  * The bytes for a file's new text, with the file's line endings. If lines are only added, the old bytes stay as they are.
- * UTF-16 and lone carriage returns become UTF-8 and line feeds, because git, Docker and Node read neither.
+ * Lone carriage returns become line feeds, because git and Docker do not end a line at them.
  */
 function edited(file: string, text: string): Buffer {
   const bytes = bytesOf(file);
-  if (bytes.includes(0) || /\r(?!\n)/.test(bytes.toString())) return Buffer.from(text);
+  if (/\r(?!\n)/.test(bytes.toString())) return Buffer.from(text);
   const encode = (lines: string): Buffer =>
     Buffer.from(bytes.includes('\r\n') ? lines.replaceAll('\n', '\r\n') : lines);
   const before = textOf(file);

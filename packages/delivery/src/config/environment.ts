@@ -39,17 +39,15 @@ function variable(name: string): string {
 }
 
 function secretIn(file: string, name: string): string {
-  try {
-    const lines = readTextFile(file).split('\n');
-    // Spaces on a line with content are kept: they can be part of a password.
-    const hasContent = (line: string): boolean => line.trim() !== '';
-    return lines.slice(lines.findIndex(hasContent), lines.findLastIndex(hasContent) + 1).join('\n');
-  } catch (cause) {
-    throw new PipelineError(
-      'PIPELINE_CONFIG',
-      `${name}_FILE names ${file}, which cannot be read.`,
-      'Correct the path, or let this user read the file.',
-      { cause },
-    );
-  }
+  const [problem, remedy] = [
+    `${name}_FILE names ${file}, which cannot be read.`,
+    'Correct the path, or let this user read the file.',
+  ];
+  const lines = readTextFile(
+    file,
+    (cause) => new PipelineError('PIPELINE_CONFIG', problem, remedy, { cause }),
+  ).split('\n');
+  // Spaces on a line with content are kept: they can be part of a password.
+  const hasContent = (line: string): boolean => line.trim() !== '';
+  return lines.slice(lines.findIndex(hasContent), lines.findLastIndex(hasContent) + 1).join('\n');
 }

@@ -146,7 +146,7 @@ interface CommonOptions {
   readonly onFailure?: FailurePolicy;
   /**
    * The response to a handler that has plainly not done its work, such as one that returns a failure or takes a batch for an event.
-   * `fail` fails the event, and also refuses files that are not UTF-8. `warn` settles the event and warns. Default: `fail`.
+   * `fail` fails the event. `warn` settles the event and warns. Default: `fail`.
    */
   readonly onMistake?: 'warn' | 'fail';
   /**

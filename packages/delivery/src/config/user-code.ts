@@ -6,7 +6,6 @@ import {
   type HandlerParts,
   type Logger,
 } from '@strandline/core';
-import { refuseInvalidText } from '@strandline/core/files';
 import { checked } from '@strandline/core/mistakes';
 import { within } from '@strandline/core/timing';
 import { z } from 'zod';
@@ -112,7 +111,6 @@ export class UserCode {
   async #accept(loaded: object): Promise<void> {
     this.#loaded = loaded;
     try {
-      refuseInvalidText();
       const remedy = 'Make load return { handle }, and optionally handlers, onReplayStart and close.';
       // A service of the application has other members. In a literal, one such as `filter` is a mistake.
       const isLiteral = (loaded as object | undefined)?.constructor === Object;

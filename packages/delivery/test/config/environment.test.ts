@@ -27,7 +27,6 @@ describe('env', () => {
     ['a byte order mark', '\uFEFFs3cret'],
     ['CR', 's3cret\r'],
     ['CRLF and blank lines', ' \r\ns3cret\r\n\t\r\n\r\n'],
-    ['UTF-16', Buffer.from('\uFEFFs3cret\r\n', 'utf16le')],
   ])('reads a secret file with %s', (_, content) => {
     writeFileSync(path.join(folder, 'secret'), content);
     vi.stubEnv('STRANDLINE_SECRET_FILE', path.join(folder, 'secret'));

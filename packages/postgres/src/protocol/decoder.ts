@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { ByteReader } from './byte-reader.js';
 import type { OutboxSet, OutboxTable } from '@strandline/source-kit';
 import type { OutboxMessages } from '../config/config.js';
@@ -17,7 +18,6 @@ import { logPosition } from '../position/position.js';
 import { BASE_TYPES, RowMapper } from './row-mapper.js';
 import { toPostgresMicros } from '../position/timestamps.js';
 import { mappedColumns } from '../catalog/table.js';
-import { messageText } from './message-text.js';
 import { withCurrentNames } from './renamed-columns.js';
 import { slotIsTwoPhase } from '../catalog/slot.js';
 
@@ -41,8 +41,6 @@ export interface DecoderOptions {
     readonly layouts: ReadonlyMap<number, readonly (string | null)[]>;
     readonly readAt: Lsn;
   } | null;
-  /** The database's encoding. Default UTF8. */
-  readonly encoding?: string;
   /** The slot's name, if it was created with two_phase. */
   readonly twoPhaseSlot?: string | undefined;
   readonly messages: OutboxMessages | null;
@@ -187,8 +185,8 @@ export class Decoder implements PgoutputVisitor {
 
   message({ transactional, lsn, prefix, content }: LogicalMessage): void {
     if (this.#messages?.prefix !== prefix) return;
-    const { encoding = 'UTF8' } = this.#options;
-    const text = messageText(content, encoding);
+    // The server converts rows to the client's encoding, but sends a message as the bytes that were written.
+    const text = isUtf8(content) ? content.toString() : null;
     if (!transactional) {
       this.#nonTransactional(this.#messages, lsn, text ?? content.toString('hex'));
       return;
@@ -200,7 +198,7 @@ export class Decoder implements PgoutputVisitor {
     const event =
       text === null
         ? this.#messages.undeliverable(content.toString('hex'), position, transaction, transaction.ordinal, {
-            problem: `cannot be decoded as text (the database's encoding is ${encoding})`,
+            problem: 'is not valid UTF-8',
             remedy: "Write the content as convert_to(content, 'UTF8').",
           })
         : this.#messages.fromContent(text, position, transaction, transaction.ordinal);

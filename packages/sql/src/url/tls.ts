@@ -92,18 +92,15 @@ function takeVersionList(parameters: SecurityParameters): readonly SecureVersion
 export function takeFile(parameters: SecurityParameters, ...names: readonly string[]): string | undefined {
   const path = parameters.take(...names);
   if (path === undefined || path === '') return undefined;
-  let reason = 'it is empty';
-  try {
-    const text = readTextFile(path);
-    if (text !== '') return text;
-  } catch (error) {
-    reason = String((error as NodeJS.ErrnoException).code);
-  }
   // The value is not shown: it may be the key itself instead of its path.
-  throw urlError(
-    `names a file in ${names.join(' or ')} that cannot be read (${reason}).`,
-    'Correct the path, or let this user read the file.',
-  );
+  const unreadable = (reason: unknown): Error =>
+    urlError(
+      `names a file in ${names.join(' or ')} that cannot be read (${String(reason)}).`,
+      'Correct the path, or let this user read the file.',
+    );
+  const text = readTextFile(path, ({ code }) => unreadable(code));
+  if (text === '') throw unreadable('it is empty');
+  return text;
 }
 
 /** Drops the fields that a URL left out, so that they override nothing. */

@@ -1,4 +1,4 @@
-import { readTextFile, refuseInvalidText } from '@strandline/core/files';
+import { readTextFile } from '@strandline/core/files';
 import type { OffsetClient } from '@strandline/pipeline';
 import type { Command } from 'commander';
 import { CliError } from '../../errors.js';
@@ -115,7 +115,6 @@ export function addOffsets(program: Command, runner: CommandRunner): void {
     .action((file: string, options: ChangeOptions) =>
       confirmed('Importing an offset', options, async (context) => {
         const text = textOf(file);
-        refuseInvalidText();
         await change(context, options, (review) => context.client.import(text, review, options));
       }),
     );
@@ -126,17 +125,9 @@ function withForce(command: Command): Command {
 }
 
 function textOf(file: string): string {
-  try {
-    return readTextFile(file);
-  } catch (cause) {
-    const { code = 'unknown' } = cause as NodeJS.ErrnoException;
-    throw new CliError(
-      'CLI_FILE',
-      `Cannot read ${file} (${code}).`,
-      'Check the path and the file permissions.',
-      {
-        cause,
-      },
-    );
-  }
+  const remedy = 'Check the path and the file permissions.';
+  return readTextFile(
+    file,
+    (cause) => new CliError('CLI_FILE', `Cannot read ${file} (${String(cause.code)}).`, remedy, { cause }),
+  );
 }
