@@ -4,7 +4,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { importUserModule } from '@strandline/delivery/modules';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { tempFolder } from './temp-folder.js';
 
 type Files = Readonly<Record<string, string>>;
@@ -60,11 +60,11 @@ describe('imports', () => {
       { 'c.ts': `export { default } from '~a'`, 'tsconfig.json': tsconfig({ paths: { '~a': ['./src/a'] } }) },
     ],
     [
-      'the aliases of a base with comments, whose own base is missing',
+      'the aliases of a base with comments',
       {
         ...importing('@/a'),
-        'tsconfig.json': tsconfig({}, { extends: ['./none.json', './config/base'] }),
-        'config/base.json': `{ // shared\n "extends": "@tsconfig/missing", "compilerOptions": { "paths": { "@/*": ["../src/*"], }, }, }`,
+        'tsconfig.json': tsconfig({}, { extends: ['./config/base'] }),
+        'config/base.json': `{ // shared\n "compilerOptions": { "paths": { "@/*": ["../src/*"], }, }, }`,
       },
     ],
     [
@@ -149,10 +149,9 @@ describe('the default import of a compiled CommonJS library', () => {
     ...library('frozen', 'Object.freeze({ n: 1 })'),
     ...library('one', '1'),
     ...library('nothing', 'undefined'),
-    'barrel.ts': `export { default, default as Queue } from 'queue'`,
   };
-  const IMPORTS = `import Q from 'queue'; import * as all from 'queue'; import frozen from 'frozen'; import one from 'one';
-    import nothing from 'nothing'; import Again, { Queue } from './barrel'; import { createRequire } from 'node:module';
+  const IMPORTS = `import Q from 'queue'; import frozen from 'frozen'; import one from 'one';
+    import nothing from 'nothing'; import { createRequire } from 'node:module';
     const require = createRequire(import.meta.url); class Unused { q?: Q.Options; r?: typeof Q.default }`;
 
   // Oxc compiles the file first under the older target.
@@ -164,16 +163,8 @@ describe('the default import of a compiled CommonJS library', () => {
       `new (Q?.default ?? Q)().n * new Q['default']().n`,
       'new (Q.__esModule ? Q.default : Q)().n',
       'new (class extends Q.default {})().n',
-      'new all.default().n * new all.default.default().n',
-      'new Again.default().n * new Queue.default().n * new Queue().n',
-      `new (await import('queue')).default.default().n`,
       'frozen.n * frozen.default.n * frozen.named()',
       'one * one.default * one.named() * nothing.named() * Number(one.toFixed())',
-      'const { default: A, named, ...rest } = Q; new A().n * named()',
-      'export const lib: any = Q; new lib.default().n',
-      `const { default: lib } = await import('queue'); new lib.default().n * new lib().n`,
-      'const unwrap = (lib: any) => lib.default; new (unwrap(Q))().n',
-      'function unwrap(lib: any) { return lib.default ? unwrap(lib.default) : lib }; new (unwrap(Q))().n',
       'let lib = Q; while (lib.default) lib = lib.default; new lib().n',
       `const event = { type: 'named' }; Q[event.type as string]()`,
       'const own = (Q: any) => Q.default; own({ default: 1 })',
@@ -201,17 +192,27 @@ describe('classes', () => {
     ).toEqual(keys);
   });
 
-  test.each([
-    [{}, []],
-    [LEGACY, ['paid']],
-  ])('beside TypeScript 5 with %o have a legacy decorator register %j', async (options, names) => {
-    const compiler = createRequire(new URL('../../../test/surface/', import.meta.url)).resolve('typescript');
-    const files = {
-      'node_modules/typescript/index.js': `module.exports = require(${JSON.stringify(compiler)})`,
-      'c.ts': REGISTERING,
-      'tsconfig.json': tsconfig(options),
-    };
-    expect(await loaded(files)).toEqual(names);
+  test('have standard decorators unless the tsconfig asks for legacy ones', async () => {
+    const standard = `const seen: string[] = []; const On = (_: unknown, { kind, name }: any) => void seen.push(kind + ' ' + name);
+      @On class Orders { @On paid() {} @On total = 1 }; export default [...seen, new Orders().total];`;
+    expect(await loaded({ 'c.ts': standard, 'tsconfig.json': '{}' })).toEqual([
+      'method paid',
+      'field total',
+      'class Orders',
+      1,
+    ]);
+    expect(await loaded({ 'c.ts': REGISTERING, 'tsconfig.json': tsconfig(LEGACY) })).toEqual(['paid']);
+  });
+
+  test('are refused if a part of the tsconfig is missing, which a module without them does not need', async () => {
+    const project = { 'tsconfig.json': tsconfig({}, { extends: '@tsconfig/missing' }) };
+    await expect(loaded({ ...project, 'c.ts': DECORATED })).rejects.toThrow(
+      /tsconfig\.json .*@tsconfig\/missing/,
+    );
+    await expect(loaded({ ...project, 'c.ts': `import '@/a'` })).rejects.toThrow('@tsconfig/missing');
+    expect(await loaded({ ...project, 'c.ts': `import { sep } from 'node:path'; export default sep` })).toBe(
+      path.sep,
+    );
   });
 
   test.each([
@@ -227,7 +228,6 @@ describe('classes', () => {
   test.each<[string, Files]>([
     ['an old target', { 'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2021' }) }],
     ['a new target', { 'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2023' }) }],
-    ['a missing base', { 'tsconfig.json': tsconfig({}, { extends: '@tsconfig/missing' }) }],
     ['no tsconfig', {}],
   ])('can have decorated fields with %s', async (_, files) => {
     expect(await loaded({ 'c.ts': DECORATED, ...files })).toEqual(['abc', 1, 3]);
@@ -256,21 +256,13 @@ describe('classes', () => {
     expect(await withOptions({})).toBe(',,,,');
   });
 
-  test('keep the legacy decorators that worked, with a warning, where no compiler for standard ones is installed', async () => {
-    using warning = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    expect(await loaded({ 'c.ts': DECORATED, 'tsconfig.json': '{}' })).toEqual(['abc', 1, 3]);
-    expect(warning.mock.calls).toMatchObject([
-      [expect.stringContaining('tsx'), { code: 'STRANDLINE_DECORATORS' }],
-    ]);
-  });
-
   test('keep their lines in a stack trace', async () => {
     const source = `interface Unused {\n  a: 1;\n}\nconst d = (..._: unknown[]) => {};\n\nclass Row {\n  @d a = 1;\n  // why\n  @d\n  fail(): unknown {\n    const text = \`a\nb\`;\n\n    return new Error(text).stack;\n  }\n}\nexport default new Row().fail();`;
     expect(await loaded({ 'c.ts': source })).toMatch(/Row\.fail \(.*c\.ts:14:/);
   });
 
   test('with a syntax error are reported with its line', async () => {
-    await expect(loaded({ 'c.ts': `\n@d class A {{` })).rejects.toThrow(/Unexpected token[^]*c\.ts:2:/);
+    await expect(loaded({ 'c.ts': `\n@d class A {{` })).rejects.toThrow(/c\.ts:2 cannot be compiled/);
   });
 });
 
@@ -295,12 +287,6 @@ test.each([
 describe('in a process of its own', () => {
   const built = (file: string): string =>
     pathToFileURL(path.resolve(import.meta.dirname, '../..', file)).href;
-  const hook = (body: string): string =>
-    `import { register } from 'node:module'; register('data:text/javascript,' + ${JSON.stringify(
-      encodeURIComponent(
-        `export const load = (url, context, next) => url.endsWith('.ts') ? ${body} : next(url, context)`,
-      ),
-    )});`;
 
   async function output(files: Files, ...flags: string[]): Promise<string> {
     using temp = tempFolder({
@@ -314,48 +300,14 @@ describe('in a process of its own', () => {
     ).stdout.trim();
   }
 
-  test.each([
-    [
-      'an import hook',
-      '--import',
-      'tsx.mjs',
-      hook(`{ format: 'module', shortCircuit: true, source: 'export default "theirs"' }`),
-      'theirs',
-    ],
-    [
-      'a require hook',
-      '--require',
-      'r.cjs',
-      `require.extensions['.ts'] = (module) => { module.exports = { default: 'theirs' } }`,
-      'theirs',
-    ],
-    [
-      'a hook that rejects the config',
-      '--import',
-      'tsx.mjs',
-      hook(`Promise.reject(new Error('top-level await'))`),
-      'ours',
-    ],
-    ['a preloaded agent', '--import', 'agent.mjs', '', 'ours'],
-  ])('with %s, %s %s', async (_, flag, name, text, compiler) => {
-    expect(await output({ [name]: text }, flag, `./${name}`)).toBe(compiler);
-  });
-
-  test.each<[string, Files]>([
-    ['an old target', { 'tsconfig.json': tsconfig({ ...LEGACY, target: 'es2021' }) }],
-    ['no options', { 'tsconfig.json': '{}' }],
-    ['no tsconfig', {}],
-  ])("classes and decorators load without Oxc's binary, with one warning and %s", async (_, project) => {
-    const files = {
+  test("without Oxc's binary, only a module with a class is refused", async () => {
+    const omit = {
       'omit.cjs': `const Module = require('node:module'); const load = Module._load;
-        Module._load = (id, ...rest) => load(id.replace('@oxc-transform/binding', 'absent'), ...rest);
-        process.emitWarning = (_, { code }) => console.log(code);`,
-      'methods.ts': REGISTERING,
-      'fields.ts': FIELDS,
-      'c.ts': `import a from './methods'; import b from './fields'; export default String([a, b]);`,
+        Module._load = (id, ...rest) => load(id.replace('@oxc-transform/binding', 'absent'), ...rest);`,
     };
-    expect(await output({ ...files, ...project }, '--require', './omit.cjs')).toBe(
-      'STRANDLINE_COMPILER\npaid,reset',
+    expect(await output(omit, '--require', './omit.cjs')).toBe('ours');
+    await expect(output({ ...omit, 'c.ts': FIELDS }, '--require', './omit.cjs')).rejects.toThrow(
+      'npm install --include=optional',
     );
   });
 

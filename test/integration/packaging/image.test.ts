@@ -144,7 +144,7 @@ test.each([
   expect(first.body).toContain('order-1');
   expect(await container.isHealthy()).toBe(true);
   expect(container.main.stderr).toContain('"pid":1,');
-  expect(container.main.stderr).not.toMatch(/CLI_NO_DRAIN|STRANDLINE_COMPILER/);
+  expect(container.main.stderr).not.toMatch(/CLI_NO_DRAIN/);
 
   const stopped = container.stop();
   await container.main.says('stopping: waiting for running handlers');

@@ -19,21 +19,32 @@ export function exclusionOf(config: string): Exclusion | null {
   const { dir: folder, base: name } = path.parse(config);
   const file = ['tsconfig.build.json', 'tsconfig.json'].map((one) => path.join(folder, one)).find(isFile);
   if (file === undefined) return null;
-  const { compilerOptions, files, include, exclude } = readTsconfig(file);
+  const { compilerOptions = {}, files, include, exclude } = optionsOf(file);
   const { outDir, noEmit, allowJs } = compilerOptions;
   if (outDir === undefined || noEmit === true || !(name.endsWith('ts') || allowJs === true)) return null;
-  const relative = (one: string): string => path.relative(folder, one).replaceAll(path.sep, '/');
+  const relative = (one: string): string =>
+    path.relative(folder, path.resolve(folder, one)).replaceAll(path.sep, '/');
   const isIncluded =
     include?.some((one) => /^(\*\*\/)?(\*(\.ts)?)?$/.test(relative(one))) ?? files === undefined;
-  if (!isIncluded || exclude?.includes(config) === true) return null;
+  if (!isIncluded || exclude?.map(relative).includes(name) === true) return null;
   const { parse, modify, applyEdits } = createRequire(import.meta.url)('jsonc-parser') as typeof Jsonc;
   const before = textOf(file);
   // A list of its own replaces the inherited one, and the default.
   const own = (parse(before) as { exclude?: string[] }).exclude;
-  const list = [...(exclude?.map(relative) ?? ['node_modules', relative(outDir)]), name];
+  const kept = (exclude ?? [outDir]).map(relative);
+  const list = [...(kept.join() === relative(outDir) ? ['node_modules'] : []), ...kept, name];
   const edits =
     own === undefined
       ? modify(before, ['exclude'], list, { formattingOptions: { insertSpaces: true, tabSize: 2 } })
       : modify(before, ['exclude', own.length], name, { isArrayInsertion: true });
   return { file, text: applyEdits(before, edits) };
+}
+
+/** A project whose tsconfig cannot be read has no build to break. */
+function optionsOf(file: string): ReturnType<typeof readTsconfig>['config'] {
+  try {
+    return readTsconfig(file, new Map()).config;
+  } catch {
+    return {};
+  }
 }

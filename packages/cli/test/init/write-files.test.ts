@@ -95,10 +95,10 @@ describe.each(SAVED_AS)('files saved with %s', (_, encode) => {
 });
 
 test('an added line changes no other byte, and ends like the others', () => {
-  const rules = '# café\r\ndist\r\n';
-  using folder = tempFolder({ '.gitignore': Buffer.from(rules, 'latin1') });
+  const rules = '\uFEFF# café\r\ndist\r\n';
+  using folder = tempFolder({ '.gitignore': Buffer.from(rules) });
   writeEnvFile(folder.file('.env'), URL);
-  expect(readFileSync(folder.file('.gitignore'), 'latin1')).toBe(`${rules}.env\r\n`);
+  expect(readFileSync(folder.file('.gitignore'), 'utf8')).toBe(`${rules}.env\r\n`);
 });
 
 describe('the directory of offsets', () => {

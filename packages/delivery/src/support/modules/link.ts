@@ -1,7 +1,7 @@
 /** Connects the modules that jiti runs to the modules that they import. */
 import nodeModule, { createRequire, type SourceMapPayload } from 'node:module';
 import { types } from 'node:util';
-import { choose, CHOOSER, exportsByDefault } from './default-imports.js';
+import { choose, CHOOSE, exportsByDefault } from './default-imports.js';
 
 /** The fields of Babel's syntax tree that are used here. */
 interface Node {
@@ -24,8 +24,7 @@ const INTEROP = 'strandline:interop';
 
 /** For jiti's option of this name. */
 export const virtualModules = {
-  [INTEROP]: withInterop,
-  [CHOOSER]: choose,
+  [INTEROP]: { withInterop, choose },
   // It throws outside a bundler, to keep a module out of browsers. Next.js does not even need it installed.
   'server-only': {},
   [`${HELPERS}decorateMetadata`]: { default: metadata },
@@ -58,11 +57,11 @@ export function linking(resolve: (specifier: string) => string, payload: object 
   });
 }
 
-/** Makes jiti's output import through `withInterop`. */
+/** Makes jiti's output import through `withInterop`, and gives it `choose`. That moves no line of a stack trace. */
 export function importingWithInterop(code: string, isCommonJs: boolean): string {
   return code.replace(
     /^(\s*['"]use strict['"];)/,
-    `$1jitiImport = require('${INTEROP}')(jitiImport, ${String(isCommonJs)});`,
+    `$1jitiImport = require('${INTEROP}').withInterop(jitiImport, ${String(isCommonJs)}); var ${CHOOSE} = require('${INTEROP}').choose;`,
   );
 }
 
