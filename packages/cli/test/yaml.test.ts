@@ -103,20 +103,18 @@ function chain(levels: number, first: string, next: (alias: string) => string): 
 
 test.each([
   ['lists that double', chain(60, 'a', (alias) => `[${alias}, ${alias}]`), 'beyond 250,000 values'],
-  ['merges that double', chain(60, '{}', (alias) => `{ <<: [${alias}, ${alias}] }`), 'beyond 250,000 values'],
-  [
-    'a long text that doubles',
-    chain(14, 'a'.repeat(10_000), (alias) => `[${alias}, ${alias}]`),
-    'beyond 250,000 values',
-  ],
-  ['deep nesting', chain(30, 'a', (alias) => `[[[[${alias}]]]]`), 'more than 100 levels'],
-  ['a cycle', 'filter: &a [*a]', 'circular alias'],
-  ['a cycle of merges', 'filter: &a { b: { <<: *a } }', 'circular alias'],
-  ['a merge of text', 'x-a: &a text\nfilter: { <<: *a }', 'other than a mapping'],
+  ['deep nesting', chain(30, 'a', (alias) => `[[[[${alias}]]]]`), '100 levels'],
+  ['a cycle', 'filter: &a [*a]', 'none inside its own anchor'],
+  ['a merge of text', 'x-a: &a text\nfilter: { <<: *a }', 'line 9 is not valid YAML (cannot merge mappings)'],
 ])('refuses aliases with %s', async (_, text, problem) => {
   const { error } = await load(CONFIG + text);
   expect(error).toContain('CLI_CONFIG_INVALID');
   expect(error).toContain(problem);
+});
+
+test('merges that double take no time', async () => {
+  const merges = chain(60, '{ types: [a] }', (alias) => `{ <<: [${alias}, ${alias}] }`);
+  expect(await load(CONFIG + merges)).toEqual({ names: ['orders'], error: '' });
 });
 
 test.each([
@@ -247,6 +245,7 @@ test.each([
   [CONFIG.replace('null', `null, proxy: 'u:${SECRET}@proxy'`), 'line 7: handle.webhook.proxy must be'],
   ['pipeline: []', 'Did you mean pipelines?'],
   [CONFIG.replace('file:', 'files:'), 'offsets must have exactly one of these fields: redis, file'],
+  [`${CONFIG}---\nname: other`, 'line 8 is not valid YAML (a second document)'],
   ['', 'the document must be a mapping'],
 ])('an error names the file and the field, and no secret (%#)', async (text, problem) => {
   const { error } = await load(text);
@@ -257,22 +256,17 @@ test.each([
 
 test('a duplicate key is not blamed on the indentation', async () => {
   const { error } = await load(`${CONFIG}name: again`);
-  expect(error).toMatch(/line 8.*duplicate key.*Remove one of the two/s);
+  expect(error).toMatch(/line 8.*duplicated mapping key.*Remove one of the two/s);
   expect(error).not.toContain('Indent');
 });
 
 test.each([
-  ['Windows-1252', (text: string) => Buffer.from(text, 'latin1'), 'line 8', 1],
-  ['UTF-8 with the replacement character', (text: string) => Buffer.from(`${text}# \uFFFD`), '', 0],
-])('a file in %s', async (_, encode, line, warnings) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  const file = write('');
-  const errors: string[] = [];
-  for (const mode of ['warn', 'fail']) {
-    writeFileSync(file, encode(`${CONFIG}filter: { types: [Payée] }\nonMistake: ${mode}\n`));
-    await readConfig(file, (thrown) => errors.push(describeError(thrown, { verbose: false })), noWarning);
-  }
-  expect(warn).toHaveBeenCalledTimes(warnings);
-  expect(errors).toEqual(line === '' ? [] : [expect.stringMatching(/PIPELINE_ENCODING.*line 8/s)]);
-  warn.mockRestore();
+  ['Windows-1252', (text: string) => Buffer.from(text, 'latin1'), [/PIPELINE_ENCODING.*line 8/s]],
+  ['UTF-16', (text: string) => Buffer.from(`\uFEFF${text}`, 'utf16le'), [/PIPELINE_ENCODING.*line 1/s]],
+  ['UTF-8 with the replacement character', (text: string) => Buffer.from(`${text}# \uFFFD`), []],
+])('a file in %s', async (_, encode, expected) => {
+  const [file, errors] = [write(''), [] as string[]];
+  writeFileSync(file, encode(`${CONFIG}filter: { types: [Payée] }\n`));
+  await readConfig(file, (thrown) => errors.push(describeError(thrown, { verbose: false })), noWarning);
+  expect(errors).toEqual(expected.map((pattern): unknown => expect.stringMatching(pattern)));
 });

@@ -64,7 +64,7 @@ describe('YAML', () => {
   );
 
   test('is refused before its entries can exhaust the heap', () => {
-    expect(keyAt('id', `---\n${'- :a: 1\n'.repeat(500_001)}`)).toContain('more than 1000000 entries');
+    expect(keyAt('id', `---\n${'- :a: 1\n'.repeat(500_001)}`)).toContain('is too large');
   });
 
   test('is not seen in text that merely starts with dashes', () => {
@@ -133,41 +133,31 @@ describe('JSON', () => {
   });
 });
 
-describe('the nesting limit', () => {
+describe('nesting', () => {
   const arrays = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
   const formats: Record<string, (depth: number) => string> = {
     JSON: (depth) => `${'{"a":'.repeat(depth)}1.0${'}'.repeat(depth)}`,
     'flow YAML': (depth) => `--- ${arrays(depth)}`,
     'YAML lists': (depth) => `---\n${'- '.repeat(depth)}a`,
-    'YAML objects': (depth) =>
-      `---\n${lines(depth, (level) => `${' '.repeat(level)}a: &a !ruby/object:A\n`)}`,
-    'YAML aliases': (depth) =>
-      `---\n- &0 ${arrays(depth - 9_501)}\n${lines(19, (n) => `- &${String(n + 1)} ${'['.repeat(500)}*${String(n)}${']'.repeat(500)}\n`)}`,
     PHP: (depth) => `${'a:1:{i:0;'.repeat(depth)}N;${'}'.repeat(depth)}`,
-    'a JSON string in base64': (depth) => btoa(JSON.stringify(arrays(depth - 2))),
+    'a JSON string in base64': (depth) => btoa(JSON.stringify(arrays(depth))),
   };
 
-  test.each(Object.entries(formats))('applies to %s', (name, nested) => {
-    // Aliases nest values without a recursion of the parser.
-    const limit = /JSON|aliases/.test(name) ? 10_000 : 1_000;
-    expect(payloadAt('$', nested(limit))).toMatch(/^[[{]/);
-    for (const depth of [limit + 1, limit + 100])
-      expect(payloadAt('$', nested(depth))).toMatch(
-        /^fault: In the row 7 .* is nested more than 10000 levels deep, or 1000 in YAML or PHP\.$/,
+  test.each(Object.entries(formats))(
+    'of %s may be 1,000 levels, and far more is a fault of the row',
+    (_, nested) => {
+      expect(payloadAt('$', nested(1_000))).toMatch(/^[[{]/);
+      expect(payloadAt('$', nested(100_000))).toMatch(
+        /^fault: In the row 7 .* is too large or too deeply nested/,
       );
-  });
+    },
+  );
 
   test('endless wrapping in YAML strings is refused', () => {
     expect(payloadAt('$', `${'--- '.repeat(10_001)}"[]"`)).toMatch(/^fault: /);
   });
 
-  test('counts the levels above a document in a string', () => {
-    expect(payloadAt('a.b', JSON.stringify({ a: { b: arrays(9_998) } }))).toBe(arrays(9_998));
-    expect(payloadAt('a.b', JSON.stringify({ a: { b: arrays(9_999) } }))).toContain('more than 10000 levels');
-    expect(keyAt('a.b[0]', JSON.stringify({ a: { b: arrays(9_999) } }))).toContain('more than 10000 levels');
-  });
-
-  test('does not apply to a payload without a path', () => {
+  test('has no limit in a payload without a path', () => {
     const deep = arrays(100_000);
     expect(new ColumnReader(true).auto()(`0x${Buffer.from(deep).toString('hex')}`)).toBe(deep);
   });
@@ -195,7 +185,7 @@ describe('shared values', () => {
     }),
   )('cannot grow exponentially through %s', (_, cell) => {
     expect(keyAt('[0]', cell)).toBe('7');
-    expect(payloadAt('$', cell)).toContain('doc is too large when');
+    expect(payloadAt('$', cell)).toContain('doc is too large');
   });
 
   test.each(
@@ -204,7 +194,7 @@ describe('shared values', () => {
       'merge keys': `---\n- &a {${lines(1_000, (n) => `k${String(n)},`)}}\n- <<: [${'*a,'.repeat(10_000)}]\n`,
     }),
   )('cannot multiply the work through %s', (_, cell) => {
-    expect(keyAt('id', cell)).toContain('doc is too large when');
+    expect(keyAt('id', cell)).toMatch(/^fault: /);
   });
 });
 

@@ -129,9 +129,4 @@ describe('an id and a type at a path in the value', () => {
       /Cannot read the id of the record orders\/2\/7/,
     );
   });
-
-  it('say that a record is nested too deeply', () => {
-    const value = bytes('['.repeat(11_000) + ']'.repeat(11_000));
-    expect(() => eventOf({ value }, options)).toThrow(/value is nested more than 10000 levels deep/);
-  });
 });

@@ -30,6 +30,11 @@ export const CYCLE = new Unreadable(
   "Map a path outside the cycle, or deliver the whole column with payloadFormat: 'text' and no path.",
 );
 
+export const TOO_LARGE = new Unreadable(
+  'is too large or too deeply nested, with its aliases, references and wrapping expanded',
+  "Have the application write a smaller document, or deliver the whole column with payloadFormat: 'text' and map no path in it.",
+);
+
 export function isDocument(value: unknown): value is Document {
   return (
     typeof value === 'object' &&

@@ -1,7 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { JsonPath } from '@strandline/core';
-import { ExpansionBudget, MAX_DEPTH, MAX_RECURSIVE_DEPTH, TOO_DEEP, TOO_LARGE } from './document-limits.js';
-import { isDocument, Unreadable, type Document } from './document-value.js';
+import { isDocument, TOO_LARGE, Unreadable, type Document } from './document-value.js';
 import { parseJson } from './json-reader.js';
 import { writeJson } from './json-writer.js';
 import { isPhpSerialized, parsePhpSerialized } from './php-serialized.js';
@@ -14,20 +13,23 @@ export class NoDocument extends Unreadable {
   }
 }
 
+/** Layers of strings and base64 around one document. */
+const MAX_WRAPPINGS = 100;
+/** The characters that a document may have with its aliases expanded: this many, and this multiple of its stored length. */
+const EXPANSION = { base: 16 * 1024 * 1024, factor: 6 };
+
 const NOT_JSON = new NoDocument('does not hold a JSON object or array');
 const MALFORMED_YAML = new NoDocument('holds malformed YAML');
 const MALFORMED_PHP = new NoDocument('holds a malformed serialized PHP value');
 
-/** A value in a column's document, and what remains of the limits at its position. No method throws. */
+/** A value in a column's document. No method throws. */
 export class DocumentCursor {
   /** Undefined if a path is missing, and `Unreadable` if the value cannot be read. */
   readonly value: unknown;
-  readonly #levels: number;
   readonly #columnLength: number;
 
-  private constructor(value: unknown, levels: number, columnLength: number) {
+  private constructor(value: unknown, columnLength: number) {
     this.value = value;
-    this.#levels = levels;
     this.#columnLength = columnLength;
   }
 
@@ -36,13 +38,13 @@ export class DocumentCursor {
    * wrapped in strings of those formats and in base64.
    */
   static open(content: string | Buffer): DocumentCursor {
-    return new DocumentCursor(content, MAX_DEPTH, content.length).#unwrapped();
+    return new DocumentCursor(content, content.length).#unwrapped();
   }
 
   /** Reads JSON of any type, and removes no wrapping. */
   static ofJson(text: string): DocumentCursor {
-    const value = attempt(() => parseJson(text, MAX_DEPTH), NOT_JSON);
-    return new DocumentCursor(value, MAX_DEPTH, text.length);
+    const value = attempt(() => parseJson(text), NOT_JSON);
+    return new DocumentCursor(value, text.length);
   }
 
   /** Follows a path. A string on the way is opened as a document. */
@@ -59,7 +61,7 @@ export class DocumentCursor {
 
   json(): string | Unreadable {
     return attempt(
-      () => writeJson(this.value, this.#levels, new ExpansionBudget(this.#columnLength)),
+      () => writeJson(this.value, EXPANSION.base + EXPANSION.factor * this.#columnLength),
       TOO_LARGE,
     );
   }
@@ -70,21 +72,17 @@ export class DocumentCursor {
     const exists =
       isDocument(value) && Object.hasOwn(value, step) && !(Array.isArray(value) && step === 'length');
     const member = exists ? (value as Record<string | number, unknown>)[step] : undefined;
-    return new DocumentCursor(member, this.#levels - 1, this.#columnLength);
+    return new DocumentCursor(member, this.#columnLength);
   }
 
   #unwrapped(): DocumentCursor {
-    const budget = new ExpansionBudget(this.#columnLength);
     let { value } = this;
-    // Each layer of wrapping uses one level.
-    let levels = this.#levels + 1;
-    while (typeof value === 'string' || Buffer.isBuffer(value)) {
+    for (let layers = 0; typeof value === 'string' || Buffer.isBuffer(value); layers += 1) {
       const content = value;
-      levels -= 1;
-      value = attempt(() => decode(content, levels, budget), NOT_JSON);
+      value = layers > MAX_WRAPPINGS ? TOO_LARGE : attempt(() => decode(content), NOT_JSON);
     }
     const result = isDocument(value) || value instanceof Unreadable ? value : NOT_JSON;
-    return new DocumentCursor(result, levels, this.#columnLength);
+    return new DocumentCursor(result, this.#columnLength);
   }
 }
 
@@ -105,17 +103,13 @@ export function utf8Text(bytes: Buffer): string | null {
 }
 
 /** Removes one layer of encoding. */
-function decode(content: string | Buffer, levels: number, budget: ExpansionBudget): unknown {
-  if (levels < 0) return TOO_DEEP;
-  budget.spend(content.length);
-  const recursive = Math.min(levels, MAX_RECURSIVE_DEPTH);
+function decode(content: string | Buffer): unknown {
   if (typeof content !== 'string' && isPhpSerialized(content.toString('latin1', 0, 16)))
-    return attempt(() => parsePhpSerialized(content, recursive, budget), MALFORMED_PHP);
+    return attempt(() => parsePhpSerialized(content), MALFORMED_PHP);
   const text = (typeof content === 'string' ? content : textIn(content)).trimStart();
-  if (/^[{["]/.test(text)) return parseJson(text, levels);
-  if (isPhpSerialized(text))
-    return attempt(() => parsePhpSerialized(Buffer.from(text), recursive, budget), MALFORMED_PHP);
-  if (isYaml(text)) return attempt(() => parseRubyYaml(text, recursive, budget), MALFORMED_YAML);
+  if (/^[{["]/.test(text)) return parseJson(text);
+  if (isPhpSerialized(text)) return attempt(() => parsePhpSerialized(Buffer.from(text)), MALFORMED_PHP);
+  if (isYaml(text)) return attempt(() => parseRubyYaml(text), MALFORMED_YAML);
   return isBase64(text.trimEnd()) ? Buffer.from(text, 'base64') : null;
 }
 
@@ -136,7 +130,7 @@ function attempt<T>(read: () => T, otherwise: Unreadable): T | Unreadable {
     return read();
   } catch (error) {
     if (error instanceof Unreadable) return error;
-    // A string, array or map has exceeded a limit of the engine.
+    // The stack, a string, an array or a map has exceeded a limit of the engine.
     return (error as Error).name === 'RangeError' ? TOO_LARGE : otherwise;
   }
 }

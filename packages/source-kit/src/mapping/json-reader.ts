@@ -1,5 +1,4 @@
 import { parseJsonNumbers } from '@strandline/core';
-import { TOO_DEEP } from './document-limits.js';
 import { ExactNumber } from './document-value.js';
 
 /** JSON has several spellings of one number. */
@@ -13,14 +12,9 @@ export class JsonNumber extends ExactNumber {
   }
 }
 
-/**
- * Parses JSON without rounding a number.
- *
- * @param levels how deeply the value may be nested
- * @throws SyntaxError, Unreadable
- */
-export function parseJson(text: string, levels: number): unknown {
-  return parseJsonNumbers(text, (token) => new JsonNumber(token), { levels, error: TOO_DEEP });
+/** Parses JSON without rounding a number. Throws a `SyntaxError`. */
+export function parseJson(text: string): unknown {
+  return parseJsonNumbers(text, (token) => new JsonNumber(token));
 }
 
 function significantDigits(number: string): string {

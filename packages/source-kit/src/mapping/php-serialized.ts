@@ -1,5 +1,8 @@
+/*
+ * The libraries for this format give wrong values for inputs that the manual promises. php-serialize reads neither references nor enums,
+ * and phpunserialize and locutus round an integer beyond 2^53, which would merge two keys.
+ */
 import { isUtf8 } from 'node:buffer';
-import { TOO_DEEP, type ExpansionBudget } from './document-limits.js';
 import { CYCLE, ExactNumber, setMember, Unreadable } from './document-value.js';
 
 /** The member that holds the class name of a PHP object. */
@@ -25,12 +28,11 @@ export function isPhpSerialized(text: string): boolean {
  * Reads the output of PHP's `serialize` as plain data. Symfony Messenger adds slashes and wraps the message in an envelope;
  * both are removed.
  *
- * @param levels how deeply the value may be nested
- * @throws SyntaxError, Unreadable
+ * @throws SyntaxError
  */
-export function parsePhpSerialized(bytes: Buffer, levels: number, budget: ExpansionBudget): unknown {
+export function parsePhpSerialized(bytes: Buffer): unknown {
   const hasSlashes = /^O:\d+:\\"/.test(bytes.toString('latin1', 0, 16));
-  const value = new PhpParser(hasSlashes ? withoutSlashes(bytes) : bytes, budget).document(levels);
+  const value = new PhpParser(hasSlashes ? withoutSlashes(bytes) : bytes).document();
   const members = value as Record<string, unknown>;
   return members[CLASS_MEMBER] === SYMFONY_ENVELOPE ? members['message'] : value;
 }
@@ -52,38 +54,35 @@ class PhpParser {
   readonly #bytes: Buffer;
   /** One character for each byte, because lengths count bytes. */
   readonly #text: string;
-  readonly #budget: ExpansionBudget;
   /** A reference is a number in this list, from 1. PHP numbers every value except keys and `R:` references. */
   readonly #numbered: unknown[] = [];
   /** PHP's numbers and ours agree up to here. */
   #lastCertain = Infinity;
   #at = 0;
 
-  constructor(bytes: Buffer, budget: ExpansionBudget) {
+  constructor(bytes: Buffer) {
     this.#bytes = bytes;
     this.#text = bytes.toString('latin1');
-    this.#budget = budget;
   }
 
-  document(levels: number): unknown {
-    const value = this.#value(levels);
+  document(): unknown {
+    const value = this.#value();
     if (this.#text.slice(this.#at).trim() !== '') throw malformed();
     return value;
   }
 
-  #value(levels: number): unknown {
+  #value(): unknown {
     const kind = this.#kind();
     if (kind === 'R') return this.#reference();
     // An array is built last, and only a value inside it can refer to it until then.
     const index = this.#numbered.push(CYCLE) - 1;
     if (kind !== 'a' && kind !== 'O' && kind !== 'C') return (this.#numbered[index] = this.#scalar(kind));
-    if (levels <= 0) throw TOO_DEEP;
-    if (kind === 'a') return (this.#numbered[index] = arrayOf(this.#entries(levels - 1)));
+    if (kind === 'a') return (this.#numbered[index] = arrayOf(this.#entries()));
     const className = textOf(this.#sized('"', '":'));
     const object: Record<string, unknown> = { [CLASS_MEMBER]: className };
     this.#numbered[index] = object;
-    if (kind === 'O') addProperties(object, className, this.#entries(levels - 1));
-    else object['data'] = this.#customData(levels - 1);
+    if (kind === 'O') addProperties(object, className, this.#entries());
+    else object['data'] = this.#customData();
     return object;
   }
 
@@ -113,7 +112,7 @@ class PhpParser {
     return this.#numbered[number - 1];
   }
 
-  #entries(levels: number): Entry[] {
+  #entries(): Entry[] {
     const count = this.#count(':');
     this.#expect('{');
     const entries: Entry[] = [];
@@ -121,7 +120,7 @@ class PhpParser {
       const kind = this.#kind();
       if (kind !== 'i' && kind !== 's') throw malformed();
       const key = this.#scalar(kind);
-      entries.push([key instanceof ExactNumber ? key.text : (key as string), this.#value(levels)]);
+      entries.push([key instanceof ExactNumber ? key.text : (key as string), this.#value()]);
     }
     this.#expect('}');
     return entries;
@@ -131,25 +130,23 @@ class PhpParser {
    * The text that a `Serializable` class wrote. Values that the class passed to `serialize` are numbered with the rest, so
    * they are counted if the text is one such value. Any other text may hide some, which makes later numbers uncertain.
    */
-  #customData(levels: number): string {
+  #customData(): string {
     const data = this.#sized('{', '}');
     const end = this.#at;
     const numbered = this.#numbered.length;
-    this.#budget.spend(data.length);
     this.#at = end - 1 - data.length;
-    if (!this.#readsValueUpTo(end - 1, levels)) this.#lastCertain = Math.min(this.#lastCertain, numbered);
+    if (!this.#readsValueUpTo(end - 1)) this.#lastCertain = Math.min(this.#lastCertain, numbered);
     this.#at = end;
     return textOf(data);
   }
 
-  #readsValueUpTo(end: number, levels: number): boolean {
+  #readsValueUpTo(end: number): boolean {
     // Once the numbers are uncertain, counting is of no use, and repeated attempts would not be linear.
     if (this.#lastCertain !== Infinity) return false;
     try {
-      this.#value(levels);
+      this.#value();
       return this.#at === end;
-    } catch (error) {
-      if (error instanceof Unreadable) throw error;
+    } catch {
       return false;
     }
   }

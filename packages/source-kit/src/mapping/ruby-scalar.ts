@@ -43,20 +43,16 @@ export class RubySymbol {
   }
 }
 
-/**
- * The value that Psych gives a YAML scalar. Times, dates and other types that JSON lacks stay the text that Ruby wrote.
- *
- * @param tag empty if the scalar has none
- */
-export function rubyScalar(text: string, tag: string, isPlain: boolean): unknown {
-  if (tag === '') return isPlain ? implicitValue(text) : text;
+/** The value that Psych gives a scalar with a tag. Times, dates and other types that JSON lacks stay the text that Ruby wrote. */
+export function taggedValue(text: string, tag: string): unknown {
   if (tag === '!binary' || tag === '!!binary') return binaryText(text);
   if (tag === '!ruby/object:BigDecimal') return decimalText(text);
   if (SYMBOL_TAG.test(tag)) return new RubySymbol(text);
   return TEXT_TAG.test(tag) ? text : implicitValue(text);
 }
 
-function implicitValue(text: string): unknown {
+/** The same for a scalar without a tag or quotes. */
+export function implicitValue(text: string): unknown {
   const word = text.length <= LONGEST_WORD ? WORDS.get(text.toLowerCase()) : undefined;
   if (word !== undefined) return word;
   if (text.startsWith(':')) return symbolOf(text) ?? text;

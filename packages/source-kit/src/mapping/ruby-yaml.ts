@@ -1,137 +1,124 @@
-import { EVENT_ID, SCALAR_STYLE, type Event } from 'js-yaml';
-import { TOO_DEEP, type ExpansionBudget } from './document-limits.js';
-import { isDocument, scalarText } from './document-value.js';
+/* Psych's rules as a schema of js-yaml. With the library's own schemas, the id `12e45678` would be a number, and no object could be read. */
+import {
+  constructFromEvents,
+  defineMappingTag,
+  defineScalarTag,
+  defineSequenceTag,
+  FAILSAFE_SCHEMA,
+  mergeTag,
+  type MappingTagOptions,
+  type SequenceTagOptions,
+} from 'js-yaml';
+import { isDocument, scalarText, setMember, Unreadable } from './document-value.js';
 import { writeJson } from './json-writer.js';
-import { RubyHash } from './ruby-hash.js';
-import { rubyScalar, RubySymbol } from './ruby-scalar.js';
-import { YamlEvents } from './yaml-events.js';
+import { implicitValue, RubySymbol, taggedValue } from './ruby-scalar.js';
+import { libyamlEvents } from './yaml-events.js';
 
-/** What a merge key is charged for each member that it copies, which allows about a million. */
-const MERGED_MEMBER_COST = 16;
-/** Ruby writes a hash, array or string that has instance variables as a mapping, with the content in one member. */
-const CONTENT_MEMBERS = [
-  ['!ruby/hash-with-ivars', 'elements'],
-  ['!ruby/array:', 'internal'],
-  ['!ruby/string', 'str'],
-] as const;
+type Hash = Record<string, unknown>;
+
+const STANDARD = 'tag:yaml.org,2002:';
+/** Characters of the JSON of a hash or array that is a key. */
+const LONGEST_KEY = 65_536;
+const AMBIGUOUS = new Unreadable(
+  'has two keys that are the same name in JSON, such as :id and "id", with different values',
+  "Have the application use one kind of key, or deliver the whole column with payloadFormat: 'text' and no path.",
+);
+
+/** The key behind each name of a hash. Keys of different kinds are different keys in Ruby, even if they have the same name. */
+const KEYS = Symbol('keys');
+const keysOf = (hash: Hash): Map<string, unknown> => Reflect.get(hash, KEYS) as Map<string, unknown>;
+const ANY = { matchByTagPrefix: true, identify: () => false };
+
+const HASH: MappingTagOptions<Hash> = {
+  ...ANY,
+  create: () => ({ [KEYS]: new Map() }),
+  has: (hash, key) => keysOf(hash).has(nameOf(key)),
+  keys: (hash) => keysOf(hash).values(),
+  get: (hash, key) => hash[nameOf(key)],
+  // A repeated key replaces its value, as in Ruby.
+  addPair(hash, key, given) {
+    const [keys, name, value] = [keysOf(hash), nameOf(key), valueOf(given)];
+    const isAmbiguous =
+      keys.has(name) &&
+      (hash[name] === AMBIGUOUS || (kindOf(keys.get(name)) !== kindOf(key) && !isSame(hash[name], value)));
+    setMember(hash, name, isAmbiguous ? AMBIGUOUS : value);
+    keys.set(name, key);
+    return '';
+  },
+};
+
+const ARRAY: SequenceTagOptions<unknown[]> = {
+  ...ANY,
+  create: () => [],
+  addItem: (items, item) => void items.push(valueOf(item)),
+};
+
+const ORDERED_HASH: SequenceTagOptions<Hash> = {
+  ...ANY,
+  create: HASH.create,
+  addItem(hash, pair) {
+    for (const [name, key] of keysOf(pair as Hash)) HASH.addPair(hash, key, (pair as Hash)[name]);
+  },
+};
+
+const PSYCH = FAILSAFE_SCHEMA.withTags(
+  mergeTag,
+  defineScalarTag('plain', { implicit: true, resolve: implicitValue, identify: () => false }),
+  // Ruby writes a hash, array or string that has instance variables as a mapping, with the content in one member.
+  defineMappingTag('!ruby/hash-with-ivars', { ...HASH, finalize: elementsOf }),
+  defineMappingTag('!ruby/array:', { ...HASH, finalize: (hash) => (hash['internal'] ?? hash) as Hash }),
+  defineMappingTag('!ruby/string', { ...HASH, finalize: (hash) => (hash['str'] ?? hash) as Hash }),
+  defineMappingTag(`${STANDARD}map`, { ...HASH, matchByTagPrefix: false }),
+  defineSequenceTag(`${STANDARD}seq`, { ...ARRAY, matchByTagPrefix: false }),
+  ...['!', STANDARD].map((prefix) => [
+    defineScalarTag(prefix, {
+      ...ANY,
+      resolve: (text, _, tag) => taggedValue(text, tag.replace(STANDARD, '!!')),
+    }),
+    defineSequenceTag(`${prefix}omap`, ORDERED_HASH),
+    defineSequenceTag(prefix, ARRAY),
+    defineMappingTag(prefix, HASH),
+  ]),
+);
 
 export function isYaml(text: string): boolean {
   return /^---\s/.test(text);
 }
 
 /**
- * Reads YAML as Ruby's Psych does, into plain data. An object of any class is the mapping that Ruby wrote for it.
+ * Reads what Ruby's Psych has written, into plain data. An object of any class is the mapping that Ruby wrote for it.
  *
- * @param levels how deeply the value may be nested
  * @throws Unreadable, or another error if the text is malformed
  */
-export function parseRubyYaml(text: string, levels: number, budget: ExpansionBudget): unknown {
-  return new RubyYamlParser(text, levels, budget).document();
+export function parseRubyYaml(text: string): unknown {
+  const { events, source } = libyamlEvents(text);
+  const [value, ...others] = constructFromEvents(events, { source, schema: PSYCH, json: true });
+  if (others.length > 0) throw new SyntaxError('The YAML has more than one document.');
+  return valueOf(value);
 }
 
-class RubyYamlParser {
-  readonly #events: YamlEvents;
-  readonly #levels: number;
-  readonly #budget: ExpansionBudget;
-  readonly #anchors = new Map<string, unknown>();
-  /** By their members. Only a merge key needs a finished hash again, and keeping them all doubles the memory. */
-  readonly #hashes: Map<unknown, RubyHash> | null;
-
-  constructor(text: string, levels: number, budget: ExpansionBudget) {
-    this.#events = new YamlEvents(text, levels);
-    this.#levels = levels;
-    this.#budget = budget;
-    this.#hashes = text.includes('<<') ? new Map() : null;
-  }
-
-  document(): unknown {
-    this.#events.next();
-    const value = this.#value(this.#events.next(), this.#levels);
-    if (!this.#events.takeEnd() || this.#events.next() !== undefined)
-      throw new SyntaxError('The YAML has more than one document.');
-    return value;
-  }
-
-  #value(event: Event | undefined, levels: number): unknown {
-    const node = this.#node(event, levels);
-    return node instanceof RubySymbol ? `:${node.name}` : node;
-  }
-
-  #node(event: Event | undefined, levels: number): unknown {
-    if (event === undefined || !('anchorStart' in event)) throw new SyntaxError('A YAML node is missing.');
-    const anchor = this.#events.anchor(event);
-    if (event.type === EVENT_ID.ALIAS) {
-      if (!this.#anchors.has(anchor)) throw new SyntaxError('A YAML alias has no anchor.');
-      return this.#anchors.get(anchor);
-    }
-    const tag = this.#events.tag(event);
-    if (event.type === EVENT_ID.SCALAR)
-      return this.#anchored(
-        anchor,
-        rubyScalar(this.#events.scalar(event), tag, event.style === SCALAR_STYLE.PLAIN),
-      );
-    if (levels <= 0) throw TOO_DEEP;
-    if (event.type === EVENT_ID.SEQUENCE && tag !== '!omap' && tag !== '!!omap') {
-      const items = this.#anchored<unknown[]>(anchor, []);
-      while (!this.#events.takeEnd()) items.push(this.#value(this.#events.next(), levels - 1));
-      return items;
-    }
-    const hash = new RubyHash();
-    this.#anchored(anchor, hash.members);
-    this.#hashes?.set(hash.members, hash);
-    if (event.type === EVENT_ID.MAPPING) this.#readPairs(hash, levels - 1);
-    else this.#readOrderedMap(hash, levels - 1);
-    const content = tag === '' ? undefined : contentOf(hash.members, tag);
-    return content === undefined ? hash.members : this.#anchored(anchor, content);
-  }
-
-  #anchored<T>(anchor: string, value: T): T {
-    if (anchor !== '') this.#anchors.set(anchor, value);
-    return value;
-  }
-
-  #readOrderedMap(hash: RubyHash, levels: number): void {
-    while (!this.#events.takeEnd()) {
-      if (this.#events.next()?.type !== EVENT_ID.MAPPING)
-        throw new SyntaxError('An item of an ordered map is not a pair.');
-      this.#readPairs(hash, levels);
-    }
-  }
-
-  #readPairs(hash: RubyHash, levels: number): void {
-    while (!this.#events.takeEnd()) {
-      const event = this.#events.next();
-      const key = this.#node(event, levels);
-      const value = this.#value(this.#events.next(), levels);
-      const isMerge = key === '<<' && event?.type === EVENT_ID.SCALAR && this.#events.tag(event) !== '!!str';
-      if (isMerge && this.#merge(hash, value)) continue;
-      if (typeof key === 'string') hash.set(key, 'string', value);
-      else if (key instanceof RubySymbol) hash.set(key.name, 'symbol', value);
-      else if (isDocument(key)) hash.set(writeJson(key, levels, this.#budget), 'other', value);
-      else hash.set(scalarText(key) ?? '', 'other', value);
-    }
-  }
-
-  /** In Psych, merged members replace earlier ones, and the first hash of a list wins. False if the value is no hash. */
-  #merge(hash: RubyHash, value: unknown): boolean {
-    const sources = (Array.isArray(value) ? value.toReversed() : [value]).map((item) =>
-      this.#hashes?.get(item),
-    );
-    this.#budget.spend(sources.length);
-    if (!sources.every((source) => source !== undefined)) return false;
-    for (const source of sources) {
-      this.#budget.spend(source.kinds.size * MERGED_MEMBER_COST);
-      hash.merge(source);
-    }
-    return true;
-  }
+function valueOf(node: unknown): unknown {
+  return node instanceof RubySymbol ? `:${node.name}` : node;
 }
 
-function contentOf(members: Record<string, unknown>, tag: string): unknown {
-  const [, name] = CONTENT_MEMBERS.find(([prefix]) => tag.startsWith(prefix)) ?? [];
-  const content = name === undefined ? undefined : members[name];
-  // Released versions delivered the mapping as written, so a configured path may go through `elements`.
-  if (name === 'elements' && isDocument(content) && !Object.hasOwn(content, name))
-    Object.defineProperty(content, name, { value: content });
+function nameOf(key: unknown): string {
+  if (key instanceof RubySymbol) return key.name;
+  return isDocument(key) ? writeJson(key, LONGEST_KEY) : (scalarText(key) ?? '');
+}
+
+function kindOf(key: unknown): string {
+  return key instanceof RubySymbol ? 'symbol' : typeof key;
+}
+
+function isSame(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  return typeof one === typeof other && scalarText(one) !== null && scalarText(one) === scalarText(other);
+}
+
+/** Released versions delivered the mapping as written, so a configured path may go through `elements`. */
+function elementsOf(hash: Hash): Hash {
+  const content = (hash['elements'] ?? hash) as Hash;
+  if (isDocument(content) && !Object.hasOwn(content, 'elements'))
+    Object.defineProperty(content, 'elements', { value: content });
   return content;
 }

@@ -1,80 +1,68 @@
+/*
+ * Ruby writes with libyaml, and js-yaml would misread or refuse three of its forms: line separators in text, the tag `!` on a quoted
+ * symbol, and some closing quotes.
+ */
 import { EVENT_ID, getScalarValue, parseEvents, SCALAR_STYLE, type Event, type ScalarEvent } from 'js-yaml';
-import { MAX_YAML_ENTRIES, TOO_DEEP, TOO_MANY_ENTRIES } from './document-limits.js';
+import { TOO_LARGE } from './document-value.js';
 
-/** U+2028 and U+2029. They are ordinary characters in YAML 1.2, but libyaml breaks the line and indents after them. */
-const SEPARATOR = /[\u2028\u2029]/;
+/** The parser is recursive, and must stay within Node's default stack. */
+const MAX_DEPTH = 1_000;
+/** It keeps up to 300 bytes for each entry, and exhausting the heap would end the process. */
+const MAX_ENTRIES = 1_000_000;
+/** They are ordinary characters in YAML 1.2, but libyaml breaks the line and indents after them. */
+const SEPARATORS = /[\u2028\u2029]/g;
 
-/** The nodes of a YAML text in document order, with scalars read as libyaml reads them. Ruby parses with libyaml. */
-export class YamlEvents {
-  readonly #text: string;
-  /** The text with a newline for each separator, at the same offsets. */
-  readonly #parsed: string;
-  readonly #events: readonly Event[];
-  #next = 0;
-
-  /** @throws Unreadable, or the parser's error */
-  constructor(yaml: string, levels: number) {
-    if (hasTooManyEntries(yaml)) throw TOO_MANY_ENTRIES;
-    const text = indentClosingQuotes(yaml);
-    this.#text = text;
-    this.#parsed = text.replaceAll(/[\u2028\u2029]/g, '\n');
-    try {
-      this.#events = parse(this.#parsed, levels);
-    } catch (error) {
-      // A writer that follows YAML 1.2 does not indent after a separator.
-      if (this.#parsed === text) throw error;
-      this.#parsed = text;
-      this.#events = parse(text, levels);
-    }
+/**
+ * The parser's events, and the source in which their scalars have the text that libyaml reads.
+ *
+ * @throws Unreadable, or the parser's error
+ */
+export function libyamlEvents(yaml: string): { readonly events: Event[]; readonly source: string } {
+  if (hasTooManyEntries(yaml)) throw TOO_LARGE;
+  const text = indentClosingQuotes(yaml);
+  let parsed = text.replaceAll(SEPARATORS, '\n');
+  let events: Event[];
+  try {
+    events = parse(parsed);
+  } catch (error) {
+    // A writer that follows YAML 1.2 does not indent after a separator.
+    if (parsed === text) throw error;
+    events = parse((parsed = text));
   }
-
-  next(): Event | undefined {
-    this.#next += 1;
-    return this.#events[this.#next - 1];
+  let source = parsed;
+  for (const event of events) {
+    if (event.type !== EVENT_ID.SCALAR) continue;
+    // Psych reads a scalar with this tag as it does one with any unknown tag, and not as a string.
+    if (event.tagEnd - event.tagStart === 1)
+      [event.tagStart, event.tagEnd] = [source.length, (source += '!any').length];
+    if (parsed === text || text.slice(event.valueStart, event.valueEnd).search(SEPARATORS) < 0) continue;
+    const value = withSeparators(event, text, parsed);
+    Object.assign(event, { valueStart: source.length, valueEnd: (source += value).length, fast: true });
   }
+  return { events, source };
+}
 
-  /** Consumes the end of a collection or document, if that is the next event. */
-  takeEnd(): boolean {
-    if (this.#events[this.#next]?.type !== EVENT_ID.POP) return false;
-    this.#next += 1;
-    return true;
+/** @param parsed the text with a newline for each separator */
+function withSeparators(event: ScalarEvent, text: string, parsed: string): string {
+  const source = text.slice(event.valueStart, event.valueEnd);
+  if (event.style === SCALAR_STYLE.LITERAL_BLOCK) {
+    const breaks = breaksIn(source).split('').values();
+    return getScalarValue(parsed, event).replaceAll('\n', () => breaks.next().value ?? '\n');
   }
-
-  /** Empty if the node has none. */
-  anchor({ anchorStart, anchorEnd }: { readonly anchorStart: number; readonly anchorEnd: number }): string {
-    return anchorStart < 0 ? '' : this.#text.slice(anchorStart, anchorEnd);
-  }
-
-  /** In the short form, such as `!!str`. Empty if the node has none. */
-  tag({ tagStart, tagEnd }: { readonly tagStart: number; readonly tagEnd: number }): string {
-    if (tagStart < 0) return '';
-    return this.#text.slice(tagStart, tagEnd).replace(/^!<tag:yaml\.org,2002:(\w+)>$/, '!!$1');
-  }
-
-  scalar(event: ScalarEvent): string {
-    const value = getScalarValue(this.#parsed, event);
-    if (event.fast || this.#parsed === this.#text) return value;
-    const source = this.#text.slice(event.valueStart, event.valueEnd);
-    if (!SEPARATOR.test(source)) return value;
-    if (event.style === SCALAR_STYLE.LITERAL_BLOCK) {
-      const breaks = breaksIn(source).split('').values();
-      return value.replaceAll('\n', () => breaks.next().value ?? '\n');
-    }
-    // libyaml escapes separators in double quotes, and Ruby writes no folded blocks by default.
-    if (event.style === SCALAR_STYLE.DOUBLE_QUOTED || event.style === SCALAR_STYLE.FOLDED_BLOCK)
-      return getScalarValue(this.#text, event);
-    const folded = source.replaceAll(/[ \t\r\n\u2028\u2029]+/g, fold);
-    return event.style === SCALAR_STYLE.SINGLE_QUOTED ? folded.replaceAll("''", "'") : folded;
-  }
+  // libyaml escapes separators in double quotes, and Ruby writes no folded blocks by default.
+  if (event.style === SCALAR_STYLE.DOUBLE_QUOTED || event.style === SCALAR_STYLE.FOLDED_BLOCK)
+    return getScalarValue(text, event);
+  const folded = source.replaceAll(/[ \t\r\n\u2028\u2029]+/g, fold);
+  return event.style === SCALAR_STYLE.SINGLE_QUOTED ? folded.replaceAll("''", "'") : folded;
 }
 
 /** The parser cannot be interrupted, so this counts the punctuation that every entry needs, even inside strings. */
 function hasTooManyEntries(text: string): boolean {
-  if (text.length <= MAX_YAML_ENTRIES) return false;
+  if (text.length <= MAX_ENTRIES) return false;
   const indicator = /[,[{]|[-?:]\s/g;
   let count = 0;
-  while (count <= MAX_YAML_ENTRIES && indicator.test(text)) count += 1;
-  return count > MAX_YAML_ENTRIES;
+  while (count <= MAX_ENTRIES && indicator.test(text)) count += 1;
+  return count > MAX_ENTRIES;
 }
 
 /**
@@ -91,12 +79,12 @@ function indentClosingQuotes(text: string): string {
     .join('');
 }
 
-function parse(text: string, levels: number): Event[] {
+function parse(text: string): Event[] {
   try {
-    // The parser also counts scalars and tentative keys, so this only protects the stack. The caller counts exactly.
-    return parseEvents(text, { maxDepth: levels + 3 });
+    // The parser also counts scalars and tentative keys.
+    return parseEvents(text, { maxDepth: MAX_DEPTH + 3 });
   } catch (error) {
-    throw (error as Error).message.startsWith('nesting exceeded') ? TOO_DEEP : error;
+    throw (error as Error).message.startsWith('nesting exceeded') ? TOO_LARGE : error;
   }
 }
 

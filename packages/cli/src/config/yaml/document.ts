@@ -1,10 +1,12 @@
 import { readTextFile } from '@strandline/core/files';
 import { env } from '@strandline/pipeline';
 import { CliError } from '../../errors.js';
-import { FieldErrors, fieldName } from './errors.js';
+import { FieldErrors, fieldName, invalidYaml } from './errors.js';
 import { References, type FieldPath, type VariableReader } from './references.js';
 import { isUncheckedText, referencedValue } from './scalars.js';
-import { YamlTree } from './tree.js';
+import { MAX_VALUES, Typed, YamlTree } from './tree.js';
+
+const MAX_DEPTH = 100;
 
 const SECRET_FIELD =
   /password|passphrase|secret|token|credentials|connection\.pass$|webhook\.headers|(tls|ssl)\.(key|pfx)/i;
@@ -33,8 +35,16 @@ export function readYaml(file: string, given?: YamlInput): YamlConfig {
   const tree = new YamlTree(file, references.markedText);
   const errors = new FieldErrors(file, secrets, (path) => tree.lineOf(path));
   const warnings: string[] = [];
-  const resolve = (parsed: unknown, path: FieldPath): unknown => {
-    const value = isUncheckedText(path) ? (tree.textAt(path) ?? parsed) : parsed;
+  let values = 0;
+  const resolve = (node: unknown, path: FieldPath): unknown => {
+    if ((values += 1) > MAX_VALUES || path.length > MAX_DEPTH)
+      throw invalidYaml(
+        file,
+        `line ${String(tree.lineOf(path.slice(0, 1)))} has aliases that expand beyond 250,000 values or 100 levels.`,
+        'Use fewer aliases inside anchors, and none inside its own anchor.',
+      );
+    let value = node;
+    if (node instanceof Typed) value = node.value !== null && isUncheckedText(path) ? node.text : node.value;
     if (Array.isArray(value)) return value.map((item, index) => resolve(item, [...path, index]));
     if (typeof value === 'object' && value !== null) {
       // Top-level `x-` fields hold anchors, as in Docker Compose.
@@ -42,7 +52,7 @@ export function readYaml(file: string, given?: YamlInput): YamlConfig {
       const named = fields.map(([name, item]): [string, unknown] => [references.unmarked(name), item]);
       return Object.fromEntries(named.map(([name, item]) => [name, resolve(item, [...path, name])]));
     }
-    if (fieldName(path).endsWith('.webhook.secret') && tree.isBlank(path))
+    if (node instanceof Typed && node.text === '' && fieldName(path).endsWith('.webhook.secret'))
       warnings.push(
         `${file}: line ${String(tree.lineOf(path))}: ${fieldName(path)} is blank, so requests are sent unsigned. Set a secret, or write secret: null if that is intended.`,
       );
@@ -55,15 +65,13 @@ export function readYaml(file: string, given?: YamlInput): YamlConfig {
     const text = tree.textAt(path);
     return text === undefined ? undefined : references.resolve(text, path);
   };
-  return { data: resolve(tree.data, []), errors, textAt, warnings };
+  return { data: resolve(tree.root ?? null, []), errors, textAt, warnings };
 }
 
 function readText(file: string): string {
-  try {
-    return readTextFile(file);
-  } catch (cause) {
-    throw new CliError('CLI_CONFIG_FAILED', `${file} cannot be read.`, 'Let this user read the file.', {
-      cause,
-    });
-  }
+  const remedy = 'Let this user read the file.';
+  return readTextFile(
+    file,
+    (cause) => new CliError('CLI_CONFIG_FAILED', `${file} cannot be read.`, remedy, { cause }),
+  );
 }
