@@ -494,11 +494,11 @@ describe.each(['warn', 'fail'])('with onMistake %s, a correct program', (onMista
     expect(handled).toHaveLength(3);
   });
 
-  test('has data properties and the same prototypes in every call', async () => {
+  test('has data properties and the same prototypes once it has read its event', async () => {
     const seen = new Set();
     const handle = (event, ctx) => {
+      seen.add(event.type).add(Object.getOwnPropertyDescriptor(event, 'type').value);
       seen.add(Object.getPrototypeOf(event)).add(Object.getPrototypeOf(ctx));
-      seen.add(Object.getOwnPropertyDescriptor(event, 'type').value).add(event.type);
     };
     await run({ onMistake, handle });
     expect(seen.size).toBe(3);

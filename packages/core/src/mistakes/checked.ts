@@ -8,7 +8,6 @@ import { unfinishedOf, unwrapped, withOwnCalls } from './own-handler.js';
 import { canObserve, Reads, type Misread } from './reads.js';
 import { report, type MistakeFinding } from './report.js';
 import { isThenable, succeeded } from './results.js';
-import { alwaysReadsInput } from './source-text.js';
 
 /** The calls after which a function that reads nothing is no longer observed. */
 const OBSERVED_CALLS = 100;
@@ -19,7 +18,6 @@ type Call = (this: unknown, ...args: readonly unknown[]) => unknown;
  * Notices a function that mistakes its arguments, as `(event) => { if (event.type !== 'Paid') return; … }` does with a batch. A call is
  * flagged if it looks for its input in the wrong shape or place, and reads nothing of the input itself. A function that tells a batch
  * from an event by `length` is therefore right. Once a call has read its input, later ones are not observed and cost nothing.
- * A function whose text shows that it reads its input is never observed.
  *
  * All handlers, routes and effects of the user pass through here, so this also tells a replay of the events that they write.
  *
@@ -34,10 +32,6 @@ export function checked<F extends (...args: never[]) => unknown>(given: F, input
     const [input, ctx] = args.slice(inputAt) as [unknown, HandlerContext];
     const record = canObserve(input) && !types.isProxy(input) ? callRecordOf(ctx) : undefined;
     if (record?.mistakes === undefined) return handler.apply(self, [...args]);
-    if (left === OBSERVED_CALLS && alwaysReadsInput(given, inputAt, Array.isArray(input))) {
-      left = 0;
-      return handler.apply(self, [...args]);
-    }
     const reads = new Reads(args, inputAt, record);
     const end = (value: unknown, threw: boolean): unknown => {
       reads.end();

@@ -1,6 +1,6 @@
 import { inspect, types } from 'node:util';
 
-export const EVENT_FIELDS: ReadonlySet<PropertyKey> = new Set(
+const EVENT_FIELDS: ReadonlySet<PropertyKey> = new Set(
   'id key type payload payloadText headers columns position table transaction'.split(' '),
 );
 
@@ -18,7 +18,7 @@ export interface Misread {
  * `type` on an array.
  *
  * The arguments must behave as ever. A proxy around them could not be cloned or sent to a worker, and a getter for `type` would
- * make `'type' in batch` true. So a proxy becomes their prototype, where it sees the reads of the properties that they lack. The
+ * make `'type' in batch` true. Either would fail a correct handler. So a proxy becomes their prototype, where it sees the reads of the properties that they lack. The
  * input's own properties are accessors until one of them is read. That first use ends the observation and restores everything.
  */
 export class Reads {
