@@ -15,7 +15,7 @@ export type CliErrorCode =
   | 'CLI_NO_DEAD_LETTERS'
   /** The command needs confirmation, and there is no terminal. Pass `--yes`. */
   | 'CLI_CONFIRMATION'
-  /** The confirmation was declined or interrupted, and nothing was changed. Run the command again and type `yes`. */
+  /** The confirmation was declined or interrupted, and nothing was changed. Run the command again and answer yes. */
   | 'CLI_CANCELLED'
   /** The dead letter, bookmark or hold does not exist. List them, and check the id or name. */
   | 'CLI_NOTHING_FOUND'

@@ -1,4 +1,3 @@
-import { createInterface } from 'node:readline/promises';
 import type { Writable } from 'node:stream';
 import { CliError } from '../errors.js';
 import { terminalOf } from '../output/escaping.js';
@@ -16,31 +15,21 @@ export function mustBeConfirmable(what: string, yes: true | undefined, { stdin }
 }
 
 /** Throws `CLI_CANCELLED` unless the answer is yes. */
-export async function confirm(question: string, yes: true | undefined, streams: Streams): Promise<void> {
-  if (
-    yes === true ||
-    /^y(es)?$/i.test((await ask(`${printable(question)} Type yes to continue: `, streams)).trim())
-  )
-    return;
+export async function confirm(
+  question: string,
+  yes: true | undefined,
+  { stdin, stderr }: Streams,
+): Promise<void> {
+  if (yes === true) return;
+  const prompts = await import('@clack/prompts');
+  // The prompt would wrap the question, and with it any command in it.
+  stderr.write(`${printable(question)}\n`);
+  // Prompts go to stderr, because stdout carries the command's result and may be redirected.
+  const streams = { input: stdin, output: terminalOf(stderr) as unknown as Writable };
+  if ((await prompts.confirm({ ...streams, message: 'Continue?', initialValue: false })) === true) return;
   throw new CliError(
     'CLI_CANCELLED',
     'Cancelled. Nothing was changed.',
-    'To proceed, run the command again and type yes.',
+    'To proceed, run the command again and answer yes.',
   );
-}
-
-/** Reads one line. Returns an empty string at the end of the input, or on Ctrl-C. */
-async function ask(question: string, { stdin, stderr }: Streams): Promise<string> {
-  // Prompts go to stderr, because stdout carries the command's result and may be redirected.
-  const lines = createInterface({ input: stdin, output: terminalOf(stderr) as unknown as Writable });
-  try {
-    const ended = new Promise<string>((resolve) => {
-      lines.once('close', () => {
-        resolve('');
-      });
-    });
-    return await Promise.race([lines.question(question), ended]);
-  } finally {
-    lines.close();
-  }
 }

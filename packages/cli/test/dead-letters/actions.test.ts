@@ -233,11 +233,11 @@ describe.each(CONFIRMED_ACTIONS)('on a terminal, %s', (_, command, done) => {
     const { at, client, wrote } = clientWith(LETTERS, typed);
     await command(at);
     expect(client.asked).toEqual([done]);
-    expect(wrote.stderr).toContain('Type yes to continue: ');
-    expect(wrote.stdout).not.toContain('Type yes');
+    expect(wrote.stderr).toMatch(/Yes.*No/);
+    expect(wrote.stdout).not.toMatch(/Yes.*No/);
   });
 
-  test.each(['no\n', '\n', '', 'yes please\n'])('is cancelled on %j', async (typed) => {
+  test.each(['no\n', '\r', '', '\u0003'])('is cancelled on %j', async (typed) => {
     const { at, client } = clientWith(LETTERS, typed);
     await expect(command(at)).rejects.toMatchObject({ code: 'CLI_CANCELLED' });
     expect(client.asked).toEqual([]);

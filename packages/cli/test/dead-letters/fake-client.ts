@@ -167,7 +167,7 @@ interface FakeClientWithStreams {
 export function clientWith(letters: DeadLetter[], typed?: string): FakeClientWithStreams {
   const client = new FakeClient(letters);
   const wrote = { stdout: '', stderr: '' };
-  const stdin = Object.assign(new PassThrough(), { isTTY: typed !== undefined });
+  const stdin = Object.assign(new PassThrough(), { isTTY: typed !== undefined, setRawMode: () => undefined });
   stdin.end(typed ?? '');
   const output = (name: 'stdout' | 'stderr') => {
     const stream = new PassThrough();

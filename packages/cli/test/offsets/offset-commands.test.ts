@@ -37,7 +37,7 @@ const bookmark: BookmarkView = {
 /** Captured streams. `typed` is the terminal input; without it, stdin is not a terminal. */
 function terminal(typed?: string): { streams: Streams; wrote: { stdout: string; stderr: string } } {
   const wrote = { stdout: '', stderr: '' };
-  const stdin = Object.assign(new PassThrough(), { isTTY: typed !== undefined });
+  const stdin = Object.assign(new PassThrough(), { isTTY: typed !== undefined, setRawMode: () => undefined });
   stdin.end(typed ?? '');
   const output = (name: 'stdout' | 'stderr') => {
     const stream = new PassThrough();
@@ -148,7 +148,7 @@ describe.each(MOVES)('a change %j', (move, asked, answered) => {
     const { at: here, wrote } = at('yes\n');
     await change(here, {}, work);
     expect(wrote.stderr).toContain(asked);
-    expect(wrote.stderr).toContain('Type yes to continue: ');
+    expect(wrote.stderr).toMatch(/Yes.*No/);
     expect(wrote.stdout).toContain(answered);
     expect(wrote.stdout).not.toContain('\u001b');
   });

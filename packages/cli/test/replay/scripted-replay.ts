@@ -116,7 +116,7 @@ export class ReplayedPipeline {
 /** Captured streams. `typed` is the terminal input; without it, stdin is not a terminal. */
 export function keptStreams(typed?: string): { streams: Streams; wrote: { stdout: string; stderr: string } } {
   const wrote = { stdout: '', stderr: '' };
-  const stdin = Object.assign(new PassThrough(), { isTTY: typed !== undefined });
+  const stdin = Object.assign(new PassThrough(), { isTTY: typed !== undefined, setRawMode: () => undefined });
   stdin.end(typed ?? '');
   const output = (name: 'stdout' | 'stderr') => {
     const stream = new PassThrough();
