@@ -1,6 +1,6 @@
 import { waitUntil } from '@strandline/test-kit';
 import { PermanentError } from 'strandline';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { FailingShop } from '../shared/failing-shop.js';
 
 class Busy extends Error {}
@@ -34,14 +34,15 @@ describe('a failed event is tried again', () => {
     expect(attempts.slice(0, 6)).toEqual([1, 1, 2, 2, 3, 3]);
   });
 
-  test('up to the attempts that were allowed; each waits longer, by chance, up to the cap', async () => {
+  test('up to the attempts that were allowed; each waits longer, up to the cap', async () => {
     await using shop = await FailingShop.open(kind);
     const { history } = shop;
     shop.before = ({ key }) => {
       if (key === 'a') throw new Busy('still');
       return undefined;
     };
-    await shop.start({ retry: { attempts: 4, initialDelay: 30, maxDelay: 60, factor: 10, jitter: 'none' } });
+    // Without the cap, the last wait would take five minutes.
+    await shop.start({ retry: { attempts: 4, initialDelay: 30, maxDelay: 60, factor: 100, jitter: 'none' } });
     const [a1, a2] = await shop.insert('aa');
     await shop.untilWaiting('a', [a1, a2]);
     const starts = history.ofKey('a').filter(({ what }) => what === 'started');
@@ -55,6 +56,19 @@ describe('a failed event is tried again', () => {
     const { history: told, firstFailedAt, lastFailedAt } = letter?.failure ?? {};
     const error = { name: 'Error', code: null, message: 'still' };
     expect(told).toEqual([{ first: 1, last: 4, firstFailedAt, lastFailedAt, error }]);
+  });
+
+  test('after a random share of the delay, by default', async () => {
+    await using shop = await FailingShop.open(kind);
+    shop.before = () => {
+      throw new Busy('still');
+    };
+    // That share of an hour is 72 ms.
+    using _random = vi.spyOn(Math, 'random').mockReturnValue(0.00002);
+    await shop.start({ retry: { attempts: 2, initialDelay: '1h', maxDelay: '1h' } });
+    await shop.untilWaiting('a', await shop.insert('a'));
+    const [first, second] = shop.history.ofKey('a').filter(({ what }) => what === 'started');
+    expect((second?.at ?? NaN) - (first?.at ?? NaN)).toBeGreaterThanOrEqual(70);
   });
 
   test('for no longer than maxElapsed', async () => {
