@@ -1,3 +1,4 @@
+/* write-file-atomic ignores a short write, so on a full disk it would put a truncated file in place of the one with the secrets. */
 import { randomUUID } from 'node:crypto';
 import {
   accessSync,

@@ -98,7 +98,11 @@ export class Isolation {
     if (move.strands.length > 0 && (isOutage || this.#othersWait(slow))) this.#overflow(move, FILLS_WINDOW);
   }
 
-  /** A live strand has ended, or has begun to wait. It may not wait again for a whole call, so one error of the table does not stop its move. */
+  /**
+   * A live strand has ended, or has begun to wait. If its key has held back the log for too long, its events move to the dead-letter
+   * table now, even just after an error of that table. A key can move only between two calls, so one whose calls each take a minute
+   * would otherwise hold the log for another minute.
+   */
   stopped(strand: Strand): void {
     if (this.#mayReleaseLog() && this.#waitingKeys.isOverdue(strand)) this.#releaseLog([strand]);
   }

@@ -2,7 +2,10 @@ import type { InstanceReport, InstanceStore, RenewingInstanceStore } from '@stra
 import { REPORT_FORMAT } from './former-controls.js';
 import { aged, changeOf } from './report-changes.js';
 
-/** Milliseconds after a write in which mere progress is not written. A busy owner thus writes only every second report. */
+/**
+ * Milliseconds after a write in which a report that differs only in its progress is not written. An owner reports once a second, and
+ * each write adds to the database's log, so a busy owner writes only every second report. Any other change is written at once.
+ */
 const PROGRESS_DELAY = 1_500;
 /** Milliseconds for which a written report is remembered. Some are left to expire. */
 const REMEMBERED = 300_000;

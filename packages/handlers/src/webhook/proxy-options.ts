@@ -1,3 +1,7 @@
+/*
+ * undici's `EnvHttpProxyAgent` ignores a network in NO_PROXY, which the manual promises, and would send the events for an internal
+ * receiver through the proxy. Nor does it tell `doctor` which way a request takes. So the variables are read here.
+ */
 import { isIP } from 'node:net';
 import { hasReference, REFERENCE_RULE } from '@strandline/core/schemas';
 import ipaddr from 'ipaddr.js';

@@ -1,9 +1,12 @@
+/*
+ * write-file-atomic ignores a short write, so on a full disk it would replace the offset with a truncated file. Nor does it sync the
+ * directory, without which an acknowledged offset can be lost.
+ */
 import { randomUUID } from 'node:crypto';
 import { fsync, type Dirent } from 'node:fs';
 import { link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { decodeTextFile } from '@strandline/core';
 import { fileError } from './errors.js';
 
 /** Yarn's Plug'n'Play replaces file handles by its own, whose `sync` throws. */
@@ -31,7 +34,7 @@ async function entriesIn(directory: string): Promise<Dirent[]> {
 /** Returns undefined if the file does not exist. */
 export async function readText(file: string): Promise<string | undefined> {
   try {
-    return decodeTextFile(await readFile(file));
+    return new TextDecoder().decode(await readFile(file));
   } catch (error) {
     if (hasCode(error, 'ENOENT')) return undefined;
     throw fileError(error, file);
