@@ -115,6 +115,7 @@ export { markAsRouter, routerKindOf } from './handler/router-mark.js';
 export { keepingOrder } from './handler/keeping-order.js';
 export type { Mistake } from './handler/mistake.js';
 export {
+  readableHeadersOf,
   EVENT_OVERHEAD,
   LazyEvent,
   NO_COLUMNS,
@@ -247,7 +248,13 @@ export {
   suspectDelay,
   type Blame,
 } from './pacing/rate-refusals.js';
-export { delayCeiling, isRetryable, type FailureCharge, type RetryPolicy } from './pacing/retry-policy.js';
+export {
+  backoff,
+  delayCeiling,
+  isRetryable,
+  type FailureCharge,
+  type RetryPolicy,
+} from './pacing/retry-policy.js';
 export { isSameError, shortError, wholeError, type ShortError } from './errors/short-error.js';
 export type { SourceBatch } from './ports/source/source-batch.js';
 export { isRenumbered, RENUMBERED_FIELD, type SourceIdentity } from './ports/offsets/source-identity.js';
@@ -260,7 +267,6 @@ export type {
   SourceStream,
 } from './ports/source/source.js';
 export { Strand, type Group, type HeadAttempts, type StrandState } from './scheduler/strands/strand.js';
-export { decodeTextFile } from './config/text-file.js';
 export { withoutBoundValues } from './errors/bound-values.js';
 export { readThrown, readVerbatim } from './errors/thrown.js';
 export {

@@ -1,6 +1,11 @@
 // The entry `@strandline/core/timing`: the only file of the core that waits or uses timers. The main entry does not import it.
 // These helpers call the global setTimeout, which the simulation and fake timers replace; `node:timers/promises` bypasses both.
 
+/** Between half the delay and all of it, so that processes do not reconnect together. */
+export function withJitter(delay: number): number {
+  return delay * (0.5 + Math.random() / 2);
+}
+
 /** Resolves after `milliseconds`, or as soon as `signal` aborts. It never rejects. */
 export function pause(milliseconds: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted) return Promise.resolve();

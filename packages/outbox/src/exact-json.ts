@@ -1,6 +1,5 @@
 import { stringifyWithBigints } from './bigint-json.js';
 import type { Dialect } from './dialect.js';
-import { isWellFormed } from './text.js';
 
 const LONGEST_PATH = 120;
 /** MySQL and MariaDB refuse it in JSON, and so does jsonb. */
@@ -46,7 +45,7 @@ export function exactJson(value: unknown, root: string, dialect: Dialect): strin
     const reason =
       reasonAgainst(found, dialect) ??
       (holders.includes(found as object) ? 'contains itself' : null) ??
-      (isWellFormed(name) ? null : `has a property name with ${HALF}`);
+      (name.isWellFormed() ? null : `has a property name with ${HALF}`);
     if (reason !== null) throw new NotJson(pathOf([...names, name].with(0, root)), reason, typeOf(found));
     if (typeof found === 'object' && found !== null) {
       holders.push(found);
@@ -85,7 +84,7 @@ function reasonAgainst(value: unknown, dialect: Dialect): string | null {
     case 'number':
       return Number.isFinite(value) ? null : `is ${String(value)}`;
     case 'string':
-      return isWellFormed(value) ? null : `has ${HALF}`;
+      return value.isWellFormed() ? null : `has ${HALF}`;
     case 'object': {
       if (value === null) return null;
       const kind = typeOf(value);

@@ -1,11 +1,10 @@
-import { activeTrace } from './active-trace.js';
 import type { NewEvent } from './event.js';
 import { checkExecutor, type Executor } from './executor.js';
 import { validate, type InsertOptions, type OutboxColumns, type ValidOptions } from './options.js';
 import { rowOf } from './row.js';
 import { checkSchema, type GivenEvent, type EventSchemas, type SchemaOptions } from './schemas.js';
 import { checkSameColumns, insertStatements } from './statements.js';
-import { validTrace, type TraceContext } from './trace-context.js';
+import { activeTrace, loadTracing, validTrace, type TraceContext } from './trace-context.js';
 import { announceWrite } from './write-listeners.js';
 
 /** Options under which the ids are made here. */
@@ -78,6 +77,7 @@ export async function insertEvents(
 }
 
 export async function traceOf(trace: ValidOptions['trace']): Promise<TraceContext | null> {
-  const given = trace === 'active' ? await activeTrace() : trace;
-  return given === null || given === false ? null : validTrace(given);
+  if (trace !== 'active') return trace === false ? null : validTrace(trace);
+  await loadTracing();
+  return activeTrace();
 }

@@ -72,23 +72,13 @@ describe('a given context', () => {
     });
   });
 
-  test.each([
-    [''],
-    [' , '],
-    ['a'],
-    ['a='],
-    ['A=1'],
-    ['a=1,a=2'],
-    ['a=b=c'],
-    ['a=ü'],
-    ['a@=1'],
-    [Array.from({ length: 33 }, (_, n) => `a${String(n)}=1`).join(',')],
-    [`a=${'x'.repeat(257)}`],
-    [7],
-  ])('without the tracestate %j, which is not valid', async (tracestate) => {
-    const given = { traceparent: VALID, tracestate } as GivenTrace;
-    expect(await headers({ trace: given })).toEqual({ traceparent: VALID });
-  });
+  test.each([[''], ['a=ü'], [`a=${'x'.repeat(511)}`], [7]])(
+    'without the tracestate %j, which is not valid',
+    async (tracestate) => {
+      const given = { traceparent: VALID, tracestate } as GivenTrace;
+      expect(await headers({ trace: given })).toEqual({ traceparent: VALID });
+    },
+  );
 
   test('does not take the place of one that is in the headers', async () => {
     const own = { traceparent: 'mine' };

@@ -123,6 +123,15 @@ export abstract class LazyEvent implements OutboxEvent {
   }
 }
 
+/** The headers for a use that can do without them, such as a trace. Those of a text column need not be JSON. */
+export function readableHeadersOf(event: OutboxEvent): Readonly<Record<string, unknown>> {
+  try {
+    return event.headers;
+  } catch {
+    return NO_HEADERS;
+  }
+}
+
 function decodePayload({ id, payloadText: text, payloadFormat: format }: LazyEvent): unknown {
   if (text === null) return null;
   if (format === 'json') return parseEventJson(text, id, 'payload');

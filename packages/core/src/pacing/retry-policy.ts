@@ -27,12 +27,16 @@ export interface FailureCharge {
   readonly attempts: number;
 }
 
+/** The delay after `earlier` other failures in a row. It grows from `first` to `longest`. */
+export function backoff(first: number, longest: number, earlier: number, factor = 2): number {
+  // The power overflows to Infinity after many failures, and a first delay of 0 times that is NaN: a time that is never due and that
+  // no heap can order.
+  return Math.min(longest, first * Math.min(Number.MAX_VALUE, factor ** earlier));
+}
+
 /** The ceiling of the delay before call number `attempt + 1`, in milliseconds. */
-export function delayCeiling(policy: RetryPolicy, attempt: number): number {
-  // factor ** attempt overflows to Infinity for large attempts, and an initialDelay of 0 times that is NaN: a
-  // time that is never due and that no heap can order.
-  const growth = Math.min(Number.MAX_VALUE, policy.factor ** (attempt - 1));
-  return Math.min(policy.maxDelay, policy.initialDelay * growth);
+export function delayCeiling({ initialDelay, maxDelay, factor }: RetryPolicy, attempt: number): number {
+  return backoff(initialDelay, maxDelay, attempt - 1, factor);
 }
 
 /**

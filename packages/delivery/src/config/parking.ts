@@ -1,3 +1,4 @@
+import { backoff } from '@strandline/core';
 import { duration } from '@strandline/core/schemas';
 import { z } from 'zod';
 import { MAX_TIMEOUT } from './validation.js';
@@ -20,5 +21,5 @@ export const parkingSchema = z.strictObject({
 
 /** The wait of a key that has run out of retries `rounds` times before. */
 export function slowRetryDelay(schedule: z.output<typeof scheduleSchema>, rounds: number): number {
-  return Math.min(schedule.maxDelay, schedule.initialDelay * 2 ** rounds);
+  return backoff(schedule.initialDelay, schedule.maxDelay, rounds);
 }

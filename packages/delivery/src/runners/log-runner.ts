@@ -1,4 +1,5 @@
 import {
+  backoff,
   OwnershipLostError,
   StrandlineError,
   type HandlerEnvironment,
@@ -161,7 +162,7 @@ export class LogRunner implements Runner {
         if (!isTransient(error) || !(hasWorked || error.blocked === true)) throw error;
         const request = { pipeline: config.name, signal: lifecycle.signal, log };
         this.#notOpened = await firstCause(error, this.#notOpened, config.source, request);
-        const delay = Math.min(MAX_REOPEN_DELAY, 100 * 2 ** attempt);
+        const delay = backoff(100, MAX_REOPEN_DELAY, attempt);
         log.warn({ ...errorWarning(this.#notOpened), delay }, 'cannot open the pipeline; retrying');
         await pause(delay, lifecycle.signal);
       } finally {

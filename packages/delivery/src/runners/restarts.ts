@@ -1,3 +1,5 @@
+import { backoff } from '@strandline/core';
+
 /** Milliseconds. A session that ends sooner has not shown that the set-up works. */
 const SHORT_SESSION = 10_000;
 /** A failover explains this many in a row: the source, the SQL store and the inbox each end some, as do a check and a repair. */
@@ -27,9 +29,7 @@ export class Restarts {
   ended(): number {
     this.#inARow = this.#isShort() ? this.#inARow + 1 : 0;
     this.#beganAt = performance.now();
-    return this.#inARow > TOLERATED
-      ? Math.min(LONGEST_DELAY, FIRST_DELAY * 2 ** (this.#inARow - TOLERATED))
-      : 0;
+    return this.#inARow > TOLERATED ? backoff(FIRST_DELAY, LONGEST_DELAY, this.#inARow - TOLERATED) : 0;
   }
 
   #isShort(): boolean {

@@ -1,3 +1,4 @@
+import { loadTracing } from '@strandline/outbox/internal/trace';
 import {
   invariant,
   setInboxAccess,
@@ -18,7 +19,6 @@ import type { ThreadSettings } from './messages.js';
 import { Quarantine } from './quarantine.js';
 import { Supervisor } from './supervisor.js';
 import { SuspectSet } from './blame.js';
-import { loadTraces } from './trace.js';
 
 interface ThreadPoolOptions {
   readonly threads: ThreadsConfig;
@@ -109,7 +109,7 @@ export class ThreadPool {
   async #open(pipeline: string, log: Logger, signal: AbortSignal): Promise<void> {
     if (this.#closing !== null || signal.aborted) return;
     this.#createSupervisors(pipeline, log);
-    await loadTraces();
+    await loadTracing();
     const stop = (): void => {
       void this.#close();
     };

@@ -1,4 +1,4 @@
-import { warning, type Logger } from '@strandline/core';
+import { backoff, warning, type Logger } from '@strandline/core';
 import { errorFields } from '../support/error-fields.js';
 import { threadEndedError, threadModuleError } from '../support/errors.js';
 import { blame, type SuspectSet } from './blame.js';
@@ -230,6 +230,6 @@ export class RestartBackoff {
   /** Milliseconds until the next thread. */
   next(): number {
     this.#failures += 1;
-    return this.#failures === 1 ? 0 : Math.min(MAX_DELAY, FIRST_DELAY * 2 ** (this.#failures - 2));
+    return this.#failures === 1 ? 0 : backoff(FIRST_DELAY, MAX_DELAY, this.#failures - 2);
   }
 }

@@ -1,5 +1,6 @@
 import nodeModule from 'node:module';
 import { Worker } from 'node:worker_threads';
+import { activeTrace, loadTracing } from '@strandline/outbox/internal/trace';
 import type { Logger } from '@strandline/core';
 import { PipelineError } from '../support/errors.js';
 import type { ThreadCall } from './call.js';
@@ -11,7 +12,6 @@ import { CallWriter } from './wire/calls.js';
 import { decodeThrown, encodeThrown } from './wire/thrown.js';
 import { writeLine } from './thread-log.js';
 import type { FromThread, ThreadData, ThreadSettings, ToThread } from './messages.js';
-import { activeTrace } from './trace.js';
 
 /** Buffered calls are sent at this size, without waiting for the end of the event loop iteration. */
 const FLUSH_BYTES = 262_144;
@@ -115,6 +115,8 @@ export class Thread {
     this.#calls.set(call.id, call);
     const { id, handler, events, ctx } = call;
     const witnesses = ctx.witnesses?.due(events);
+    // The application may register its SDK after the pipeline's start.
+    void loadTracing();
     this.#writer.add(
       { id, scope: ctx, handler, attempt: ctx.attempt, trace: activeTrace(), witnesses, events },
       this.#options.levels,

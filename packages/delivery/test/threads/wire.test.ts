@@ -103,7 +103,9 @@ describe('a call', () => {
           outboxServer: someName,
           settledBefore: orNull,
         }),
-        trace: fc.option(fc.record({ traceparent: anyText, tracestate: orNull })),
+        trace: fc.option(
+          fc.record({ traceparent: anyText, tracestate: fc.option(anyText, { nil: undefined }) }),
+        ),
         events: fc.array(anyEvent, { minLength: 1, maxLength: 3 }),
         skipped: fc.boolean(),
       }),

@@ -1,6 +1,5 @@
 import type { OutboxEvent } from '@strandline/core';
-import { stringifyJson } from '@strandline/outbox';
-import { parse, stringify } from 'lossless-json';
+import { headerText } from '../event-headers.js';
 import { WebhookError, WebhookRefusedError } from './errors.js';
 import type { ForwardedField, ForwardedFields } from './forward-options.js';
 import { readableHeaderText } from './headers.js';
@@ -53,20 +52,10 @@ function valuesOf(fields: readonly ForwardedField[], read: (name: string) => str
   });
 }
 
-function headerOf(event: OutboxEvent, name: string): string | null {
-  const headers = parsedHeaders(event);
-  const value = Object.hasOwn(headers, name) ? (headers[name] ?? null) : null;
-  if (value === null || typeof value === 'string') return value;
-  if (event.headersText === null) return stringifyJson(value);
-  // `event.headers` has rounded long fractions, and lost the spelling of numbers such as 1.10.
-  const exact = parse(event.headersText, null, { onDuplicateKey: ({ newValue }) => newValue });
-  return stringify((exact as Record<string, unknown>)[name]) ?? null;
-}
-
 /** The parser's error is left out, because it quotes the text. */
-function parsedHeaders(event: OutboxEvent): Readonly<Record<string, unknown>> {
+function headerOf(event: OutboxEvent, name: string): string | null {
   try {
-    return event.headers;
+    return name in event.headers ? headerText(event, name) : null;
   } catch {
     throw new WebhookRefusedError(
       'WEBHOOK_FORWARD',

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
-import type { HandlerContext, OutboxEvent } from '@strandline/core';
+import { validTrace } from '@strandline/outbox/internal/trace';
+import { readableHeadersOf, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { rebuildRunOf, type ReplayContext } from '../rebuild.js';
-import { headersOf, traceContext } from '../trace-context.js';
 import type { BatchItem } from './batches.js';
 import { checkedJson, envelopeOf } from './envelope.js';
 import { WebhookRefusedError } from './errors.js';
@@ -42,7 +42,7 @@ export function messageOf(
   const id = messageId([idempotencyKey]);
   const forwarded = forwardedOf(event, options.forward);
   const headers: Record<string, string> = { 'content-type': JSON_TYPE, 'idempotency-key': idempotencyKey };
-  Object.assign(headers, traceContext(headersOf(event)), httpHeadersOf(forwarded, event.id));
+  Object.assign(headers, validTrace(readableHeadersOf(event)), httpHeadersOf(forwarded, event.id));
   const rebuild = rebuildRunOf(ctx);
   if (options.body === 'envelope')
     return { url, id, headers, body: Buffer.from(envelopeOf(event, idempotencyKey, forwarded, rebuild)) };

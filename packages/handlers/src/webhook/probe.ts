@@ -1,7 +1,9 @@
 import { lookup } from 'node:dns/promises';
-import { connect, isIP, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { connect, isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, TLSSocket } from 'node:tls';
+import { withDeadline } from '@strandline/core/timing';
 import { publicLookup } from './connector.js';
 import type { ValidOptions } from './options.js';
 import { isPrivateAddress } from './private-address.js';
@@ -86,7 +88,12 @@ async function connectOnce(
   const servername = isIP(host) === 0 ? { servername: host } : {};
   const socket = isTls ? connectTls({ ...servername, ...target, ...tls, socket: tunnel }) : connect(target);
   try {
-    await untilOpen(socket, isTls ? 'secureConnect' : 'connect', connectTimeout, signal);
+    const opened = once(socket, isTls ? 'secureConnect' : 'connect', { signal });
+    await withDeadline(
+      connectTimeout,
+      opened,
+      () => new Error(`no connection within ${String(connectTimeout)} ms`),
+    );
     return socket instanceof TLSSocket ? Date.parse(socket.getPeerCertificate().valid_to) - Date.now() : null;
   } finally {
     socket.on('error', () => undefined).destroy();
@@ -99,35 +106,6 @@ function hostOf({ hostname }: URL): string {
 
 function portOf({ port, protocol }: URL): number {
   return Number(port === '' ? (protocol === 'https:' ? 443 : 80) : port);
-}
-
-function untilOpen(
-  socket: Socket,
-  event: 'connect' | 'secureConnect',
-  timeout: number,
-  signal: AbortSignal,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => {
-      end(new Error(`no connection within ${String(timeout)} ms`));
-    }, timeout);
-    const onAbort = (): void => {
-      end(signal.reason);
-    };
-    const end = (failure?: unknown): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', onAbort);
-      if (failure === undefined) resolve();
-      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- a signal's reason can be any value
-      else reject(failure);
-    };
-    signal.addEventListener('abort', onAbort, { once: true });
-    socket.once(event, () => {
-      end();
-    });
-    socket.once('error', end);
-    if (signal.aborted) onAbort();
-  });
 }
 
 /** Prefers the error's code, which also identifies the certificate check that failed. */

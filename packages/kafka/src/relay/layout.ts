@@ -1,9 +1,9 @@
-import type { OutboxEvent } from '@strandline/core';
+import { activeTrace, validTrace } from '@strandline/outbox/internal/trace';
+import { readableHeadersOf, type OutboxEvent } from '@strandline/core';
 import { refuseChangedPayload } from '@strandline/core/mistakes';
 import { timeOf } from './commit-time.js';
 import { RelayRefusedError } from './errors.js';
 import type { ValidOptions } from './options.js';
-import { traceOf } from './trace-context.js';
 import { type Bytes, type RecordFields, encodeRecord, type EncodedRecord } from './wire/record.js';
 
 type LayoutOptions = Pick<
@@ -54,7 +54,8 @@ function headersOf(event: OutboxEvent, { headersOf: rule }: LayoutOptions): Head
   // One literal, because an array that grows with `push` allocates spare capacity.
   const headers: Headers =
     type === null ? ['id', id, 'position', position] : ['id', id, 'position', position, 'eventType', type];
-  const trace = traceOf(event);
+  const trace =
+    validTrace(event.headersText === null ? event.columns : readableHeadersOf(event)) ?? activeTrace();
   if (trace !== null) {
     headers.push('traceparent', trace.traceparent);
     if (trace.tracestate !== undefined) headers.push('tracestate', trace.tracestate);

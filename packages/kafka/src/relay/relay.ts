@@ -1,3 +1,4 @@
+import { loadTracing } from '@strandline/outbox/internal/trace';
 import {
   callRecordOf,
   isKnownOutage,
@@ -10,7 +11,6 @@ import {
   type RemoteClearing,
 } from '@strandline/core';
 import { sendingHandler } from '@strandline/core/mistakes';
-import { loadTracing, shouldLoadTracing } from './active-trace.js';
 import { publishBatch } from './batch.js';
 import { encodedRecord } from './layout.js';
 import { validate, type RelayKafkaOptions } from './options.js';
@@ -116,12 +116,12 @@ export function relayKafka(options: RelayKafkaOptions): KafkaRelay {
 
   const load = async (): Promise<void> => {
     library ??= await import('./producer/producer.js');
-    if (shouldLoadTracing()) await loadTracing();
+    await loadTracing();
   };
 
   /** Not an async function: a second promise per event would be a large share of the relay's cost. */
   const handle = (given: OutboxEvent | readonly OutboxEvent[], ctx: HandlerContext): Promise<void> => {
-    if (library === null || shouldLoadTracing()) return load().then(() => handle(given, ctx));
+    if (library === null || loadTracing() !== null) return load().then(() => handle(given, ctx));
     const producer = producerFor(ctx, library);
     if (isBatch(given)) return handleBatch(producer, given, ctx);
     return new Promise((resolve, reject) => {

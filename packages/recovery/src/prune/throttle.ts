@@ -1,4 +1,4 @@
-import type { ReplicaLag, ServerLoad } from '@strandline/core';
+import { backoff, type ReplicaLag, type ServerLoad } from '@strandline/core';
 import type { PruneConfig, PrunePause } from '@strandline/delivery';
 /** The chunk size grows after a chunk that took less than this fraction of `longest`. */
 const FAST_FRACTION = 0.5;
@@ -66,7 +66,7 @@ export class PartitionBackoff {
 
   locked(): void {
     this.#failures += 1;
-    this.#roundsToSkip = Math.min(MAX_SKIPPED_ROUNDS, 2 ** this.#failures - 1);
+    this.#roundsToSkip = backoff(1, MAX_SKIPPED_ROUNDS + 1, this.#failures) - 1;
   }
 
   succeeded(): void {

@@ -1,4 +1,11 @@
-import { StrandlineError, warning, type HorizonOutbox, type Logger, type Position } from '@strandline/core';
+import {
+  backoff,
+  StrandlineError,
+  warning,
+  type HorizonOutbox,
+  type Logger,
+  type Position,
+} from '@strandline/core';
 import { pause } from '@strandline/core/timing';
 import {
   errorFields,
@@ -276,7 +283,7 @@ export class HorizonKeeper {
     const { settle, reload, age, rest } = HORIZON_SCHEDULE;
     const hasGivenWay = codeOf(error) === 'PG_TABLE_CHANGED' && isRetryable(error);
     const first = hasGivenWay ? settle : Math.max(rest * took, isRetryable(error) ? 3 * reload : age);
-    this.#failsUntil = performance.now() + Math.max(first, Math.min(age, first * 2 ** this.#failures));
+    this.#failsUntil = performance.now() + Math.max(first, backoff(first, age, this.#failures));
     this.#failures += 1;
     if (hasGivenWay && this.#failures <= QUIET_ATTEMPTS)
       this.#log.debug({}, 'the check of the outbox has given way to a schema change');

@@ -1,5 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isServerAway, remedyOf, StrandlineError, type Logger, type SourceStatus } from '@strandline/core';
+import { withJitter } from '@strandline/core/timing';
+import {
+  backoff,
+  isServerAway,
+  remedyOf,
+  StrandlineError,
+  type Logger,
+  type SourceStatus,
+} from '@strandline/core';
 import type { ReaderConfig } from '../options/reader-options.js';
 
 /** Milliseconds before opening starts over. */
@@ -59,8 +67,7 @@ export class Reconnector {
       if (!(explained instanceof StrandlineError && explained.transient)) throw explained;
       const [code, remedy] = [String(explained.code), remedyOf(explained)];
       this.#failure = { failure: code, failureRemedy: remedy };
-      const longest = Math.min(delays.maxDelay, delays.initialDelay * 2 ** this.#attempt);
-      const delay = longest * (0.5 + Math.random() / 2);
+      const delay = withJitter(backoff(delays.initialDelay, delays.maxDelay, this.#attempt));
       const reason = error instanceof Error ? error.message : String(error);
       const advice = isServerAway(code, explained.remedy) ? {} : remedy;
       log.warn({ code, ...advice, reason, delay: Math.round(delay) }, warning);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Logger } from '@strandline/core';
+import { backoff, type Logger } from '@strandline/core';
 import { TransactionWait, type AwaitedTransaction } from './open-transaction.js';
 
 /** Milliseconds after which a wait is reported, and the most between two polls. */
@@ -27,7 +27,7 @@ export async function untilVisible(
   try {
     for (let round = 0, began = performance.now(); !(await isVisible()); round += 1) {
       if (performance.now() - began >= REPORT_AFTER) wait.report(await awaited());
-      await sleep(Math.min(2 ** round, LONGEST_DELAY), undefined, { signal });
+      await sleep(backoff(1, LONGEST_DELAY, round), undefined, { signal });
     }
   } finally {
     wait.end();

@@ -1,3 +1,5 @@
+import { withJitter } from '@strandline/core/timing';
+import { backoff } from '@strandline/core';
 import { Cluster, Redis, type ClusterOptions, type RedisOptions } from 'ioredis';
 import type { Endpoint } from './endpoint.js';
 import { restoreFastStrings } from './fast-strings.js';
@@ -126,8 +128,6 @@ function nodeConnected(node: Redis, timeout: number): Promise<void> {
   });
 }
 
-/** Exponential backoff from 50 ms to 2 s, with up to 25% jitter so that processes do not reconnect together. */
 function reconnectDelay(attempt: number): number {
-  const delay = Math.min(50 * 2 ** Math.min(attempt - 1, 10), 2_000);
-  return Math.round(delay * (1 + Math.random() / 4));
+  return Math.round(withJitter(backoff(50, 2_000, attempt - 1)));
 }

@@ -1,6 +1,6 @@
 import type { DueWitnesses, HandlerEnvironment, OutboxEvent, ReplayRun } from '@strandline/core';
 import { NONE_DUE } from '../../engine/witnesses.js';
-import type { TraceFields } from '../trace.js';
+import type { TraceContext } from '@strandline/outbox/internal/trace';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { readEvent, writeEvent } from './events.js';
 
@@ -29,7 +29,7 @@ export interface EncodedCall {
   readonly handler: number;
   readonly attempt: number;
   /** The span that is active at the call on the main thread; null without one. */
-  readonly trace: TraceFields | null;
+  readonly trace: TraceContext | null;
   readonly witnesses?: DueWitnesses | undefined;
   /** A single event, or the events of a batch. */
   readonly events: readonly OutboxEvent[];
@@ -79,7 +79,7 @@ export class CallWriter {
     to.uint32(call.handler);
     to.uint32(call.attempt);
     to.nullableString(call.trace === null ? null : call.trace.traceparent);
-    if (call.trace !== null) to.nullableString(call.trace.tracestate);
+    if (call.trace !== null) to.nullableString(call.trace.tracestate ?? null);
     // An empty text spares the calls of other handlers than an inbox the work.
     to.nullableString(
       call.witnesses === NONE_DUE ? '' : call.witnesses ? JSON.stringify(call.witnesses) : null,
@@ -214,7 +214,8 @@ export class CallReader {
     const handler = from.uint32();
     const attempt = from.uint32();
     const traceparent = from.nullableString();
-    const trace = traceparent === null ? null : { traceparent, tracestate: from.nullableString() };
+    const trace =
+      traceparent === null ? null : { traceparent, tracestate: from.nullableString() ?? undefined };
     const due = from.nullableString();
     const witnesses = due === null ? undefined : due === '' ? NONE_DUE : (JSON.parse(due) as DueWitnesses);
     const events: OutboxEvent[] = [];

@@ -9,7 +9,7 @@ import { ByteWriter } from '../wire/bytes.js';
 import { CallReader, type CallScope, type EncodedCall } from '../wire/calls.js';
 import { decodeThrown } from '../wire/thrown.js';
 import type { FromThread } from '../messages.js';
-import { withinTrace } from '../trace.js';
+import { withinTrace } from '@strandline/outbox/internal/trace';
 import { CallWitnesses } from './call-witnesses.js';
 import type { LogSender } from './log-sender.js';
 import type { LoadedHandler } from './load-handler.js';

@@ -1,12 +1,11 @@
 import { parentPort, workerData, type MessagePort } from 'node:worker_threads';
-import { refuseInvalidText } from '@strandline/core/files';
+import { loadTracing } from '@strandline/outbox/internal/trace';
 import { checked } from '@strandline/core/mistakes';
 import { Mistakes } from '../../config/mistakes.js';
 import { answering } from '../inbox-questions.js';
 import { SharedState } from '../shared-state.js';
 import { encodeThrown } from '../wire/thrown.js';
 import type { FromThread, ThreadData, ToThread } from '../messages.js';
-import { loadTraces } from '../trace.js';
 import { CallRunner, ResultSender } from './call-runner.js';
 import { LogSender } from './log-sender.js';
 import { loadHandler, type LoadedHandler } from './load-handler.js';
@@ -19,7 +18,7 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
   const handlers = await loadAll(data, post);
   // The module may have left a timer or socket that would keep the thread alive.
   if (handlers === null) process.exit(1);
-  await loadTraces();
+  await loadTracing();
   const shared = new SharedState(data.shared);
   const results = new ResultSender(post);
   const logs = new LogSender(shared, post);
@@ -66,14 +65,13 @@ async function main(port: MessagePort, data: ThreadData): Promise<void> {
 }
 
 async function loadAll(
-  { modules, failsMistakes }: ThreadData,
+  { modules }: ThreadData,
   post: (message: FromThread) => void,
 ): Promise<readonly LoadedHandler[] | null> {
   const handlers: LoadedHandler[] = [];
   for (const [module, url] of modules.entries()) {
     try {
       handlers.push(await loadHandler(url));
-      refuseInvalidText(failsMistakes);
     } catch (error) {
       post({ type: 'not-loaded', module, error: encodeThrown(error) });
       return null;

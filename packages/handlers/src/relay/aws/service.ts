@@ -1,6 +1,5 @@
 import { Renewal } from '@strandline/core/timing';
-import { withDeadline } from '../shared/deadline.js';
-import { BrokerError } from '../shared/errors.js';
+import { BrokerError, withBrokerDeadline } from '../shared/errors.js';
 import { loadPeer } from '../shared/peers.js';
 import { requestError } from './failures.js';
 import type { ValidAwsOptions } from './options.js';
@@ -54,7 +53,7 @@ export class AwsService {
 
   /** @throws BrokerError, or BrokerRefusedError `BROKER_TOO_LARGE` */
   call<Output>(operation: string, input: object): Promise<Output> {
-    return withDeadline(this.#destination.label, this.#options.timeout, async (abortSignal) => {
+    return withBrokerDeadline(this.#destination.label, this.#options.timeout, async (abortSignal) => {
       if (this.#running === 0 && this.#renewal.take()) this.close();
       this.#running += 1;
       const method = this.#client[operation.charAt(0).toLowerCase() + operation.slice(1)];

@@ -1,4 +1,4 @@
-import { withDeadline } from '../shared/deadline.js';
+import { withBrokerDeadline } from '../shared/errors.js';
 import { encryption, pass } from '../shared/findings.js';
 import { UNSAFE_TEXT } from '../shared/message.js';
 import { loadPeer } from '../shared/peers.js';
@@ -25,7 +25,7 @@ export function relayRabbitmq(options: RelayRabbitmqOptions): BrokerRelay {
     diagnose: async (signal) => {
       const connection = await connectWithin(broker, timeout, connector(valid));
       try {
-        await withDeadline(broker, timeout, () => connection.checkDestination());
+        await withBrokerDeadline(broker, timeout, () => connection.checkDestination());
       } finally {
         connection.close();
       }

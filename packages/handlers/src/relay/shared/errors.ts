@@ -1,3 +1,4 @@
+import { withDeadline } from '@strandline/core/timing';
 import { PermanentError, StrandlineError } from '@strandline/core';
 
 /**
@@ -75,4 +76,18 @@ export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return 'unknown error';
   if ('code' in error && typeof error.code === 'string') return error.code;
   return error.cause instanceof Error ? reasonOf(error.cause) : error.name;
+}
+
+/**
+ * Runs an operation for at most `timeout` milliseconds, and then aborts its signal. It does not wait for the operation to
+ * react, because a client can be stuck in a step that ignores signals, such as fetching credentials.
+ *
+ * @throws BrokerError `BROKER_UNAVAILABLE` at the deadline
+ */
+export function withBrokerDeadline<T>(
+  broker: string,
+  timeout: number,
+  run: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  return withDeadline(timeout, run, () => timedOut(broker, timeout));
 }

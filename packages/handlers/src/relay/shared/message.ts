@@ -1,9 +1,8 @@
 import { hash } from 'node:crypto';
 import { eventFingerprint, type HandlerContext, type OutboxEvent } from '@strandline/core';
 import { refuseChangedPayload } from '@strandline/core/mistakes';
-import { parse, stringify } from 'lossless-json';
+import { headerText, producerTrace } from '../../event-headers.js';
 import { rebuildRunOf } from '../../rebuild.js';
-import { headersOf, traceContext } from '../../trace-context.js';
 import { BrokerRefusedError } from './errors.js';
 import { HEADER_NAME, HEADER_NAME_RULE, type CommonOptions } from './options.js';
 
@@ -53,12 +52,12 @@ export function messageOf(
   const rebuild = rebuildRunOf(ctx);
   if (rebuild !== undefined) headers['replay'] = headers['rebuild'] = text(rebuild);
   if (event.payloadText === null) headers['payloadEncoding'] = 'null';
-  const hasHeaders = event.headersText !== null && event.headersText !== '{}';
-  if (hasHeaders) headers['headers'] = asciiJson(event.headersText);
-  Object.assign(headers, traceContext(event.columns), hasHeaders && traceContext(headersOf(event)));
+  if (event.headersText !== null && event.headersText !== '{}')
+    headers['headers'] = asciiJson(event.headersText);
+  Object.assign(headers, producerTrace(event));
   if (unsafe === UNSAFE_QUOTED) removeQuotes(headers);
   for (const name of options.copyHeaders) {
-    const value = headerOf(event, name);
+    const value = headerText(event, name);
     if (value !== null) headers[name] = text(value);
   }
   if (options.headers !== undefined)
@@ -116,16 +115,6 @@ function asciiJson(json: string): string {
     .replace(/[^\x20-\x7e]/g, (unit) =>
       '\t\n\r'.includes(unit) ? ' ' : `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
     );
-}
-
-/** An event header as text: a string as it is, and any other value as JSON. */
-function headerOf(event: OutboxEvent, name: string): string | null {
-  const headers = headersOf(event);
-  const value = Object.hasOwn(headers, name) ? (headers[name] ?? null) : null;
-  if (value === null || typeof value === 'string') return value;
-  // `event.headers` has rounded long fractions, and lost the spelling of numbers such as 1.10.
-  const exact = parse(event.headersText ?? '{}', null, { onDuplicateKey: ({ newValue }) => newValue });
-  return stringify((exact as Record<string, unknown>)[name]) ?? null;
 }
 
 function checkedHeaders(given: unknown, { id }: OutboxEvent): [string, string | null][] {

@@ -1,7 +1,6 @@
 import type { HandlerContext } from '@strandline/core';
 import { Renewal } from '@strandline/core/timing';
-import { withDeadline } from './deadline.js';
-import { unavailable } from './errors.js';
+import { unavailable, withBrokerDeadline } from './errors.js';
 import type { Message } from './message.js';
 import type { Publisher } from './relay.js';
 
@@ -26,7 +25,7 @@ export function connectWithin<T extends Connection>(
   timeout: number,
   connect: Connect<T>,
 ): Promise<T> {
-  return withDeadline(broker, timeout, async (signal) => {
+  return withBrokerDeadline(broker, timeout, async (signal) => {
     const connection = await connect(signal);
     if (signal.aborted) connection.close();
     return connection;

@@ -1,8 +1,7 @@
-const FIRST_DELAY = 50;
-const MAX_DELAY = 1_000;
+import { withJitter } from '@strandline/core/timing';
+import { backoff } from '@strandline/core';
 
-/** Milliseconds before a retry. The delay doubles up to one second, with up to 20% jitter to spread retries out. */
-export function backoff(failedAttempts: number): number {
-  const ceiling = Math.min(FIRST_DELAY * 2 ** Math.min(failedAttempts - 1, 10), MAX_DELAY);
-  return ceiling * (1 - Math.random() / 5);
+/** Milliseconds before a retry. */
+export function retryDelay(failedAttempts: number): number {
+  return withJitter(backoff(50, 1_000, failedAttempts - 1));
 }

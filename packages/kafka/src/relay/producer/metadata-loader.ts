@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KafkaError } from '../../client/errors.js';
 import type { Cluster } from '../../client/cluster.js';
 import type { ClusterView } from '../../client/metadata.js';
-import { backoff } from './backoff.js';
+import { retryDelay } from './backoff.js';
 import type { CallContext } from './submission.js';
 import type { Topics, TopicQueues } from './topics.js';
 import { abortError } from '../errors.js';
@@ -81,7 +81,7 @@ export class MetadataLoader {
   async #pause(topic: string, attempt: number, signal: AbortSignal): Promise<void> {
     const { code } = this.#outage;
     try {
-      await sleep(backoff(attempt), undefined, { signal });
+      await sleep(retryDelay(attempt), undefined, { signal });
     } catch {
       this.#outage.forget(topic);
       throw abortError(signal.reason, code);

@@ -5,7 +5,7 @@ import { partitionOf } from '../wire/murmur2.js';
 import { PRODUCE } from '../wire/produce.js';
 import type { EncodedRecord } from '../wire/record.js';
 import { resultsOf, verdictOf, type PartitionResult } from './verdict.js';
-import { backoff } from './backoff.js';
+import { retryDelay } from './backoff.js';
 import { MetadataLoader } from './metadata-loader.js';
 import type { ProducerIdAndEpoch, PartitionQueue } from './partition-queue.js';
 import { Fenced, nextIdAndEpoch } from './producer-id.js';
@@ -272,7 +272,7 @@ export class Producer {
     // One failure is routine, such as a leader change or a connection closed for being idle, and is not logged.
     if (attempts > 1) this.#outage.begin(queue, why, this.#log());
     this.#backingOff.add(queue);
-    this.#timers.after(backoff(attempts), () => {
+    this.#timers.after(retryDelay(attempts), () => {
       this.#backingOff.delete(queue);
       this.#proceed(queue);
     });
@@ -301,7 +301,7 @@ export class Producer {
         if (isFenced) this.#outage.fenced(this, this.#log());
         // A cluster that has just started cannot assign producer ids for a moment.
         else if (this.#failedIdRequests > 2) this.#outage.begin(this, error, this.#log());
-        this.#timers.after(isFenced ? FENCED_DELAY : backoff(this.#failedIdRequests), () => {
+        this.#timers.after(isFenced ? FENCED_DELAY : retryDelay(this.#failedIdRequests), () => {
           this.#identifying = false;
           if (this.#ready.size > 0) this.#schedule();
         });

@@ -1,4 +1,4 @@
-import type { JoinRequest } from '@strandline/core';
+import { backoff, type JoinRequest } from '@strandline/core';
 import { KafkaError } from '../../client/errors.js';
 import type { Cluster } from '../../client/cluster.js';
 import type { KafkaConfig } from '../config.js';
@@ -40,7 +40,7 @@ export abstract class GroupMember {
   #leaving: Promise<void> | null = null;
   #isEnded = false;
   #running: Promise<void> = Promise.resolve();
-  #delay = FIRST_DELAY;
+  #failures = 0;
 
   constructor(options: GroupMemberOptions) {
     this.options = options;
@@ -137,13 +137,11 @@ export abstract class GroupMember {
 
   /** The next retry delay in milliseconds. It doubles with each call. */
   protected nextDelay(): number {
-    const delay = this.#delay;
-    this.#delay = Math.min(MAX_DELAY, delay * 2);
-    return delay;
+    return backoff(FIRST_DELAY, MAX_DELAY, this.#failures++);
   }
 
   protected resetDelay(): void {
-    this.#delay = FIRST_DELAY;
+    this.#failures = 0;
   }
 
   /** Forgets the coordinator after a transient error, so that the retry finds it again. Rethrows any other error. */

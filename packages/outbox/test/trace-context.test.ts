@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { traceContext } from '../../src/trace-context.js';
+import { validTrace } from '../src/trace-context.js';
 
 const trace = '0af7651916cd43dd8448eb211c80319c';
 const parent = 'b7ad6b7169203331';
@@ -11,7 +11,7 @@ it.each([
   [`01-${trace}-${parent}-01`],
   [`cc-${trace}-${parent}-01-what-comes-later`],
 ])('is passed on: %s', (traceparent) => {
-  expect(traceContext({ traceparent })).toEqual({ traceparent });
+  expect(validTrace({ traceparent })).toEqual({ traceparent });
 });
 
 it.each([
@@ -27,7 +27,7 @@ it.each([
   [`${valid}\r\nx: y`],
   [`01-${trace}-${parent}-01-\r\nx: y`],
 ])('is not passed on: %j', (traceparent) => {
-  expect(traceContext({ traceparent, tracestate: 'a=1' })).toEqual({});
+  expect(validTrace({ traceparent, tracestate: 'a=1' })).toBeNull();
 });
 
 it.each([
@@ -39,5 +39,5 @@ it.each([
   [1, false],
 ])('the trace state %j is passed on: %s', (tracestate, passed) => {
   const headers = passed ? { traceparent: valid, tracestate } : { traceparent: valid };
-  expect(traceContext({ traceparent: valid, tracestate })).toEqual(headers);
+  expect(validTrace({ traceparent: valid, tracestate })).toEqual(headers);
 });
