@@ -32,8 +32,8 @@ const BUILT_IN = /^(?:(?:Aggregate|Range|Syntax|Type)?Error|ArrayBuffer|Date|Pro
 
 /** Commander and Hono are ES modules only, so this build contains them, Hono's extensions and what those import. */
 const CONTAINED = /^(?:commander$|hono(?:\/|$)|@hono\/)/;
-/** Dependencies of ours that the extensions import too. Zod's classes must exist once. */
-const SHARED = /^(?:zod|yaml)(?:\/|$)/;
+/** The extensions import it too, and its classes must exist once. */
+const SHARED = /^zod(?:\/|$)/;
 
 /** Bundles the linked modules under `target` into a `.cjs` file for each entry point, and the chunks that they share. */
 export async function buildCommonJs(main: Workspace, target: string): Promise<void> {

@@ -6,6 +6,8 @@ import { esmExternalRequirePlugin } from 'rolldown/plugins';
 import { readManifest, type Ranges } from './workspaces.js';
 
 interface EmbeddedLibrary {
+  /** The manifest leaves it out, and SECURITY.md names it. */
+  readonly isUndeclared?: true;
   /** The packages that it imports from the installation. */
   readonly external?: readonly string[];
   /** The packages that it loads at run time if they are installed. */
@@ -16,11 +18,13 @@ interface EmbeddedLibrary {
 }
 
 /**
- * Libraries that are copied into a package instead of being installed with it. They are ES modules only, which a CommonJS
- * loader such as Jest's cannot load.
+ * Libraries that a package runs from a copy of its own. They are ES modules only, which a CommonJS loader such as Jest's cannot load.
+ * The manifest declares them all the same, so that `npm audit` sees them. Their workspaces pin them, so that it sees the copy's version.
  */
 export const EMBEDDED: Readonly<Record<string, EmbeddedLibrary>> = {
   '@platformatic/kafka': {
+    // Its schema registries would add 15 MB to each installation, and the copy has none of them.
+    isUndeclared: true,
     optional: { '@node-rs/crc32': '^1.10.6' },
     // The main entry reads a WebAssembly file, which a user's bundle would lack.
     alias: { '@platformatic/wasm-utils': '@platformatic/wasm-utils/bundled' },
@@ -28,7 +32,7 @@ export const EMBEDDED: Readonly<Record<string, EmbeddedLibrary>> = {
     entries: { '@platformatic/kafka/apis': /V\d+$/ },
   },
   // This also gives it the pinned mysql2, whose private fields we use.
-  '@vlasky/zongji': { external: ['iconv-lite', 'mysql2'] },
+  '@vlasky/zongji': { external: ['mysql2'] },
   uuid: {},
 };
 

@@ -70,7 +70,7 @@ function merge(
     for (const library of workspaces.flatMap(({ manifest }) => Object.keys(manifest.dependencies ?? {})))
       declared.push(...Object.entries(EMBEDDED[library]?.optional ?? {}));
   const names = [...new Set(declared.map(([name]) => name))].filter(
-    (name) => !isOurs(name) && !(name in EMBEDDED),
+    (name) => !isOurs(name) && EMBEDDED[name]?.isUndeclared !== true,
   );
   if (names.length === 0) return undefined;
   return Object.fromEntries(
