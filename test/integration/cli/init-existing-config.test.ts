@@ -142,11 +142,11 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('init on %s', { timeout
     });
 
     test('refuses it also if this database has no outbox yet', async () => {
-      const live = await project('early', naming('early'));
+      const live = await project('bare', naming('bare'));
       succeeds(await live.setUp());
       expect(await live.delivered()).toEqual(['1']);
-      const staging = await project('early_staging', naming('early'));
-      await server.run('drop table early_staging.outbox');
+      const staging = await project('bare_staging', naming('bare'));
+      await server.run('drop table bare_staging.outbox');
       const { code, stderr } = await staging.setUp();
       expect([code, stderr]).toEqual([1, expect.stringContaining('SETUP_TABLE')]);
     });
