@@ -89,6 +89,11 @@ export const CI = {
   deferred: [
     '^(?:on |after a )?mariadb',
     '^on Postgres 17',
+    // Slow cases that hardly depend on the server, and stay on Postgres
+    '^on mysql (?:a renamed pipeline stops|after setup \\[|a reset takes a new id)',
+    '^on mysql, with the config that init writes (?:a gap in an outbox|a new row does not hide|rows that waited in the log)',
+    '^mysql: three processes of one pipeline are restarted',
+    '^release 5b5a124 on postgres (?:events that|after a failover|its checkpoint|dead letters and|its open gaps|its doubt|a doubt that)',
     '^release (?:3493b3b on m|(?:eaeb910|2775013|9cf288a) on )',
     '^(?:checks|rebuilds) of release eaeb910 on mysql (?!a lost log)',
     '^(?:checks|rebuilds) of release (?:(?:eaeb910|2775013|9cf288a) on postgres|(?:9cf288a|3493b3b) on mysql)',
