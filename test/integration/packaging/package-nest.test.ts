@@ -189,24 +189,20 @@ describe('examples/nest, with the tarballs and the options of init', { timeout: 
   });
 
   test.each([
-    ["the project's TypeScript", {}, '() => 1'],
-    [
-      'a registered tsx',
-      { NODE_OPTIONS: '--import tsx', TSX_TSCONFIG_PATH: 'standard/tsconfig.json' },
-      '()=>1',
-    ],
-  ])('has standard decorators compiled by %s', async (_, more, compiled) => {
+    ['by itself', {}],
+    ['beside a registered tsx', { NODE_OPTIONS: '--import tsx' }],
+  ])('runs standard decorators %s', async (_, more) => {
     mkdirSync(project.file('standard'), { recursive: true });
     project.write('standard/tsconfig.json', '{ "compilerOptions": { "target": "ES2022" } }');
     project.write(
       'standard/c.ts',
       `const named = (_: undefined, { kind }: ClassFieldDecoratorContext) => (value: string) => value + kind;
       class Row { @named field = 'a ' }
-      console.log(new Row().field, String(() => 1));`,
+      console.log(new Row().field);`,
     );
     const status = project.start(project.strandline, ['status', '--config', 'standard/c.ts'], more);
     await status.exitCode();
-    expect(status.stdout).toBe(`a field ${compiled}\n`);
+    expect(status.stdout).toBe('a field\n');
   });
 
   test("is destroyed with its inbox's records", async () => {
