@@ -102,7 +102,7 @@ test('no statement leaves a partition open, and a table that exists keeps its gr
   };
   await createOutbox(checked, { partitioned: true });
   await createPartitions(checked, { days: 1 });
-  expect(await as(undefined, `select ${OURS}`)).toHaveLength(4);
+  expect(await as(undefined, `select ${OURS}`)).toHaveLength(5);
   await as('app', INSERT, 'grant insert on strandline_outbox to authenticated');
   await createOutbox(executor, { partitioned: true });
   expect(await as(undefined, OPEN)).toEqual([{ relname: 'strandline_outbox' }]);
