@@ -321,14 +321,13 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
       const original = (client as unknown as Tx)[method]?.bind(client);
       const adapter: InboxAdapter<Tx> = {
         runSql: run,
-        transaction: async (work) =>
-          await (orm === 'kysely' ? (original?.() as Tx | undefined)?.['execute']?.(work) : original?.(work)),
+        transaction: async (work) => await original?.(work),
       };
       const hooked = new Proxy(client, {
         get(target, name) {
           const member: unknown = Reflect.get(target, name);
           if (name === method) return (...args: unknown[]) => original?.(...args);
-          return orm === 'kysely' && typeof member === 'function' ? (member.bind(target) as unknown) : member;
+          return member;
         },
       });
       expect((await stage.run({ events: 30, isWrapped: true })).begins).toBeGreaterThanOrEqual(30);
@@ -364,11 +363,6 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
       async () => {
         const reset = isPostgres ? 'RESET app.tenant' : 'SET @tenant = NULL';
         const edit = (source: string): string => {
-          if (orm === 'kysely')
-            return source.replace(
-              'pool: pool as never',
-              `$&, onReserveConnection: (one) => one.executeQuery(sql.raw('${reset}').compile(db))`,
-            );
           if (orm === 'prisma' && !isPostgres)
             return source.replace('allowPublicKeyRetrieval', 'resetAfterUse: true, $&');
           // The listener declares no parameter, as after a wrapper for tracing.
@@ -383,28 +377,6 @@ describe.each(databaseKinds.flatMap((kind) => CHAINING.map((orm) => [kind, orm] 
         expect(new Set((await own.count({ events: 30, effect })).notes)).toEqual(new Set(['']));
       },
     );
-
-    test.runIf(orm === 'kysely')('is not used if the driver has a hook at the commit', async () => {
-      const edit = (source: string): string =>
-        source
-          .replace(
-            'export const db',
-            `
-          class Hooked extends Dialect {
-            createDriver() {
-              const driver = super.createDriver();
-              const commit = driver.commitTransaction.bind(driver);
-              driver.commitTransaction = async (one) => (await one.executeQuery(sql.raw('SELECT 1').compile(db)), commit(one));
-              return driver;
-            }
-          }
-          export const db`,
-          )
-          .replace('new Dialect(', 'new Hooked(');
-      await using own = await Backlogs.open(orm, db, { edit }, 3, false);
-      await own.run({ events: 30 });
-      expect((await own.run({ events: 30 })).begins).toBeGreaterThanOrEqual(30);
-    });
 
     test.runIf(isPostgres && orm === 'prisma')(
       'is not used if the driver refuses several statements',

@@ -7,7 +7,7 @@ import { cellsOf } from '../../../../packages/handlers/src/inbox/common/sql.js';
 import type { Handle, InboxDatabase } from '../../shared/inbox-database.js';
 import { AppFolder, type AppOptions, type OrmApp, type Tx } from '../outbox-libraries/orm-apps.js';
 
-export const CHAINING = ['prisma', 'drizzle', 'kysely'] as const;
+export const CHAINING = ['prisma', 'drizzle'] as const;
 type ChainingOrm = (typeof CHAINING)[number];
 
 /** What an effect gets, after it has inserted a payment of `n` cents for the order `run`. */
@@ -132,15 +132,6 @@ export class Backlogs implements AsyncDisposable {
     if (this.orm === 'prisma') {
       const { create } = tx['payment'] as unknown as Tx;
       return () => create?.({ data: { orderId: run, cents: 0 } });
-    }
-    const text = `INSERT INTO payments (order_id, cents) VALUES ('${run}', 0)`;
-    if (this.orm === 'kysely') {
-      const query = {
-        sql: text,
-        parameters: [],
-        query: { kind: 'RawNode', sqlFragments: [text], parameters: [] },
-      };
-      return () => tx['executeQuery']?.(query);
     }
     const { payments } = this.app as unknown as Tx;
     const query = (tx['insert']?.(payments) as Tx | undefined)?.['values']?.({ orderId: run, cents: 0 });

@@ -50,7 +50,7 @@ export class ChainTrial<Tx> {
 
   async #run(dialect: OrmDialect): Promise<boolean> {
     const library = this.#library;
-    if ((await library.lacksHooks?.()) !== true) return false;
+    if (library.lacksHooks?.() !== true) return false;
     return this.#transactions.within(async (_, trial) => {
       if (!(await dialect.tryChain(trial, this.#transactions.script))) return false;
       const view = library.fence?.(trial.tx, CLOSED) ?? null;

@@ -1,9 +1,8 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { kyselyExecutor } from '@strandline/outbox';
 import { beforeCall } from '../../common/before-call.js';
 import { ignore } from '../../common/database.js';
 import { notShared } from '../../common/errors.js';
-import { fieldsOf, isOriginal, offers } from '../../common/members.js';
+import { fieldsOf, offers } from '../../common/members.js';
 import { watchCalls, type UseWatch } from '../../common/use-watch.js';
 import { ANY_DIALECT, type Begin, type Gate, type Library, type Orm } from './orm.js';
 import { endingOf } from './site.js';
@@ -20,8 +19,6 @@ type Kysely = Parameters<typeof kyselyExecutor>[0] & {
 
 /** The methods of an executor that return another. */
 const DERIVING = ['withPlugin', 'withPlugins', 'withPluginAtFront', 'withoutPlugins'];
-/** A driver may make a new object for each checkout. */
-const MAX_WATCHED = 50;
 
 export const KYSELY: Orm<Kysely> = {
   package: 'kysely',
@@ -62,6 +59,7 @@ function withConnection(trx: Kysely, use: (connection: object) => unknown): void
     .catch(ignore);
 }
 
+/** It gets no chains, because its pool is private, and may reset a connection at each checkout. */
 function open(db: Kysely): Library<Kysely> {
   if (db.isTransaction) throw notShared('the Kysely instance');
   return {
@@ -70,8 +68,6 @@ function open(db: Kysely): Library<Kysely> {
     outside: db,
     atTimeout: 'release',
     fence,
-    lacksHooks: async () =>
-      isOriginal(db, 'transaction') && offers(db, 'getExecutor') && (await statementsOfEmpty(db)) === 2,
   };
 }
 
@@ -91,33 +87,4 @@ function fence(trx: Kysely, { check }: Gate): Kysely {
   };
   if (offers(view, 'getExecutor')) guard(view.getExecutor());
   return view;
-}
-
-/**
- * The number of statements in an empty transaction, from the checkout of its connection on. Its hooks are `onReserveConnection` and the
- * methods of the driver, which are both private. So transactions are repeated until one gets a connection that is being watched.
- */
-async function statementsOfEmpty(db: Kysely): Promise<number> {
-  const own = new AsyncLocalStorage<{ count: number }>();
-  const watched = new Map<object, () => void>();
-  const note = (): null => {
-    const statements = own.getStore();
-    if (statements !== undefined) statements.count += 1;
-    return null;
-  };
-  const work = (trx: Kysely): Promise<void> =>
-    trx.getExecutor().provideConnection((connection) => {
-      watched.getOrInsertComputed(connection, () => beforeCall(connection, 'executeQuery', note));
-      return Promise.resolve();
-    });
-  try {
-    for (let size = 0; size < MAX_WATCHED; size += 1) {
-      const statements = { count: 0 };
-      await own.run(statements, () => db.transaction().execute(work));
-      if (watched.size === size) return statements.count;
-    }
-    return Infinity;
-  } finally {
-    for (const stop of watched.values()) stop();
-  }
 }

@@ -76,7 +76,7 @@ export interface Library<Tx = unknown> extends InboxAdapter<Tx> {
    * Set if the library has no hooks of its own at the beginning or end of a transaction, which would run only once in a chain. Tells
    * whether the application has added none either. A chain needs a `fence` too.
    */
-  readonly lacksHooks?: () => boolean | Promise<boolean>;
+  readonly lacksHooks?: () => boolean;
   /** Whether a statement of the inbox was refused because the effect is in a nested transaction. */
   readonly isBehindSavepoint?: (error: unknown) => boolean;
   readonly listen?: Listen | undefined;
