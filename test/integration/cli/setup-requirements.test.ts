@@ -123,6 +123,17 @@ describe('on MySQL', { timeout: 120_000 }, () => {
       done: mayGrant,
     });
   });
+
+  test("setup gives the grant of an inbox in a thread's module", async () => {
+    const { project, root, admin, role, env } = await site('metadata');
+    await runSql(root, `create user ${role}_p identified by 'secret'`, `grant select on outbox to ${role}_p`);
+    const query = new URLSearchParams({ database: loginAs(root, `${role}_p`) });
+    const module = new URL(`../shared/threads/mysql-inbox.mjs?${String(query)}`, import.meta.url);
+    project.configure('mysql', { orders: {} }, `threads: 1, handle: new URL('${module.href}')`);
+    const { stdout } = await project.folder.ask(['setup', '--json', '--url', admin], env);
+    const { steps } = JSON.parse(stdout) as { steps: { text: string }[] };
+    expect(steps.find(({ text }) => /^GRANT .*strandline_inbox/.test(text))).toMatchObject({ done: true });
+  });
 });
 
 describe('on Postgres', { timeout: 120_000 }, () => {

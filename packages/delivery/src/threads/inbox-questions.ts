@@ -1,5 +1,6 @@
 import {
   inboxAccessOf,
+  inboxNeedsOf,
   type HandlerParts,
   type InboxAccess,
   type OutboxEvent,
@@ -11,10 +12,11 @@ import { readEvent, writeEvent } from './wire/events.js';
 type Resources = NonNullable<HandlerParts['resources']>;
 type Ask = (question: InboxQuestion) => Promise<unknown>;
 
-/** A call of the `InboxAccess` or the `resources` of a module's handler, as it is sent to a thread. */
+/** A call of the `InboxAccess`, the `resources` or the `INBOX_NEEDS` of a module's handler, as it is sent to a thread. */
 export type InboxQuestion = { /** The index of the handler's module. */ readonly handler: number } & (
   | { readonly method: keyof InboxAccess; readonly request: object; readonly events: ArrayBuffer }
   | { readonly method: 'resources'; readonly request: Parameters<Resources> }
+  | { readonly method: 'needs' }
   /** Removes the resource that the handler's latest list has at this index. */
   | { readonly method: 'remove'; readonly request: number }
 );
@@ -51,11 +53,12 @@ export function resourcesInThread(handler: number, ask: Ask): Resources {
   };
 }
 
-/** The worker's side of both. */
+/** The worker's side of all these. */
 export function answering(handlers: readonly HandlerParts[]): Ask {
   const lists: (readonly PipelineResource[] | undefined)[] = [];
   return async (question) => {
     const handler = handlers[question.handler];
+    if (question.method === 'needs') return inboxNeedsOf(handler ?? {}) ?? [];
     if (question.method === 'resources') {
       const list = (lists[question.handler] = (await handler?.resources?.(...question.request)) ?? []);
       return list.map(({ name, detail, shared, statement }) => ({ name, detail, shared, statement }));

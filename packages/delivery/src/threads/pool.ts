@@ -1,5 +1,5 @@
-import { loadTracing } from '@strandline/outbox/internal/trace';
 import {
+  INBOX_NEEDS,
   invariant,
   setInboxAccess,
   type HandlerContext,
@@ -7,6 +7,7 @@ import {
   type Logger,
   type OutboxEvent,
 } from '@strandline/core';
+import { loadTracing } from '@strandline/outbox/internal/trace';
 import type { BatchConfig } from '../config/batch.js';
 import type { Mistakes } from '../config/mistakes.js';
 import { hangTimeoutOf, type ThreadsConfig, type ThreadsStatus } from '../config/threads.js';
@@ -78,6 +79,7 @@ export class ThreadPool {
       // Each module is checked separately. The pool's own checks run with the first one.
       diagnose: () => diagnoseThreads(this.#settings, number, this.#options.threads.count),
       resources: resourcesInThread(number, (question) => this.#ask(question)),
+      [INBOX_NEEDS]: () => this.#ask({ handler: number, method: 'needs' }),
       close: () => this.#close(),
     });
   }
