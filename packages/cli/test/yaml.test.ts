@@ -50,6 +50,10 @@ async function load(text: string): Promise<{ readonly names: readonly string[]; 
 test.each([
   ['a webhook', CONFIG],
   ['a byte order mark, CRLF and a blank line with a tab', `\uFEFF${CONFIG.replaceAll('\n', '\r\n\t \r\n')}`],
+  [
+    'brackets that close below their fields',
+    `${CONFIG}filter:\n  types: [\n    a,\n    b,\n  ]\nbatch: {\n  max: 5\n}\n`,
+  ],
   ['CR', CONFIG.replaceAll('\n', '\r')],
   [
     'units, a filter and batches',

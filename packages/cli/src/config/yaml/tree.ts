@@ -45,7 +45,7 @@ const SCHEMA = CORE_SCHEMA.withTags(
     has: (fields: Record<string, unknown>, key) => mapTag.has(fields, nameOf(key)),
     // `{ password:text }` is one key, which a message about unknown fields would show.
     addPair: (fields: Record<string, unknown>, key, value) =>
-      String(nameOf(key)).includes(':') && nameOf(value) === ''
+      String(nameOf(key)).includes(':') && value instanceof Typed && value.text === ''
         ? 'a field without a value'
         : mapTag.addPair(fields, nameOf(key), value),
   },
@@ -65,10 +65,10 @@ export class YamlTree {
   readonly #place: Place;
 
   /** Throws `CLI_CONFIG_INVALID`. */
-  constructor(file: string, source: string) {
-    this.#text = source;
+  constructor(file: string, text: string) {
     try {
-      const events = parseEvents(source, {});
+      const { source, events } = parse(text);
+      this.#text = source;
       const documents = constructFromEvents(events, {
         source,
         schema: SCHEMA,
@@ -106,6 +106,20 @@ export class YamlTree {
     );
     if (node instanceof Typed) return node.value === null ? undefined : node.text;
     return typeof node === 'string' ? node : undefined;
+  }
+}
+
+/** People put the closing bracket of a long list or mapping below its field's name, as in JSON. The library wants it further right. */
+function parse(text: string): { readonly source: string; readonly events: Event[] } {
+  for (let source = text; ;) {
+    try {
+      return { source, events: parseEvents(source, {}) };
+    } catch (error) {
+      const { reason, mark: { position = 0, column = 0 } = {} } = error as Partial<YAMLException>;
+      const [before, line] = [source.slice(0, position - column), source.slice(position - column)];
+      if (reason !== 'deficient indentation' || !/^ *[\]}]/.test(line)) throw error;
+      source = `${before} ${line}`;
+    }
   }
 }
 
