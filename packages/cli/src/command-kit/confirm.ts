@@ -1,6 +1,7 @@
 import type { Writable } from 'node:stream';
 import { CliError } from '../errors.js';
 import { terminalOf } from '../output/escaping.js';
+import { loadPrompts } from '../output/prompts.js';
 import type { Streams } from '../output/streams.js';
 import { printable } from '../output/text.js';
 
@@ -21,7 +22,7 @@ export async function confirm(
   { stdin, stderr }: Streams,
 ): Promise<void> {
   if (yes === true) return;
-  const prompts = await import('@clack/prompts');
+  const prompts = await loadPrompts();
   // The prompt would wrap the question, and with it any command in it.
   stderr.write(`${printable(question)}\n`);
   // Prompts go to stderr, because stdout carries the command's result and may be redirected.

@@ -1,6 +1,7 @@
 import type { Writable } from 'node:stream';
 import { CliError } from '../errors.js';
 import { terminalOf } from '../output/escaping.js';
+import { loadPrompts } from '../output/prompts.js';
 import type { Streams } from '../output/streams.js';
 import { printable } from '../output/text.js';
 
@@ -34,7 +35,7 @@ export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null 
   const common = { input: stdin, output: terminalOf(stderr) as unknown as Writable };
   return {
     async text(question, { initial, secret, check } = {}) {
-      const { isCancel, password, text } = await import('@clack/prompts');
+      const { isCancel, password, text } = await loadPrompts();
       const validate = (value: string | undefined): string | undefined =>
         printable(check?.(value ?? '') ?? '') || undefined;
       const answer =
@@ -50,7 +51,7 @@ export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null 
       return answer;
     },
     async choose(question, answers) {
-      const { isCancel, select } = await import('@clack/prompts');
+      const { isCancel, select } = await loadPrompts();
       const index = await select<number>({
         ...common,
         message: printable(question),
@@ -65,7 +66,7 @@ export function terminalAsker({ stdin, stdout, stderr }: Streams): Asker | null 
       return answer.value;
     },
     async confirm(question) {
-      const { confirm, isCancel } = await import('@clack/prompts');
+      const { confirm, isCancel } = await loadPrompts();
       const answer = await confirm({ ...common, message: printable(question), initialValue: false });
       if (isCancel(answer)) throw cancelled();
       return answer;

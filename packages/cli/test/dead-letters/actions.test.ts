@@ -237,7 +237,7 @@ describe.each(CONFIRMED_ACTIONS)('on a terminal, %s', (_, command, done) => {
     expect(wrote.stdout).not.toMatch(/Yes.*No/);
   });
 
-  test.each(['no\n', '\r', '', '\u0003'])('is cancelled on %j', async (typed) => {
+  test.each(['no\n', '\r', '', '\u0003', '\u0004y'])('is cancelled on %j', async (typed) => {
     const { at, client } = clientWith(LETTERS, typed);
     await expect(command(at)).rejects.toMatchObject({ code: 'CLI_CANCELLED' });
     expect(client.asked).toEqual([]);
