@@ -256,6 +256,21 @@ describe('classes', () => {
     expect(await withOptions({})).toBe(',,,,');
   });
 
+  test('are refused if the base of the tsconfig is in UTF-16', async () => {
+    const base = Buffer.from(`\uFEFF${tsconfig(LEGACY)}`, 'utf16le');
+    using temp = tempFolder({
+      'c.ts': REGISTERING,
+      'tsconfig.json': tsconfig({}, { extends: './base.json' }),
+      'base.json': base,
+    });
+    await expect(importUserModule(temp.file('c.ts'))).rejects.toThrow('base.json is not valid UTF-8');
+  });
+
+  test('are refused beside a namespace whose variable would not change', async () => {
+    const source = 'class A {}\nnamespace A { export let n = 1 }';
+    await expect(loaded({ 'c.ts': source })).rejects.toThrow(/c\.ts:2 cannot be compiled: Namespaces/);
+  });
+
   test('keep their lines in a stack trace', async () => {
     const source = `interface Unused {\n  a: 1;\n}\nconst d = (..._: unknown[]) => {};\n\nclass Row {\n  @d a = 1;\n  // why\n  @d\n  fail(): unknown {\n    const text = \`a\nb\`;\n\n    return new Error(text).stack;\n  }\n}\nexport default new Row().fail();`;
     expect(await loaded({ 'c.ts': source })).toMatch(/Row\.fail \(.*c\.ts:14:/);

@@ -28,7 +28,7 @@ export function compile(file: string, source: string): Oxc.TransformResult | nul
     assumptions: { setPublicClassFields: assignsFields },
     typescript: { removeClassFieldsWithoutInitializer: assignsFields },
     decorator: {
-      lower: true,
+      lower: options.experimentalDecorators !== true,
       legacy: options.experimentalDecorators === true,
       emitDecoratorMetadata: options.emitDecoratorMetadata === true,
       strictNullChecks: (options.strictNullChecks ?? options.strict) === true,
@@ -40,7 +40,10 @@ export function compile(file: string, source: string): Oxc.TransformResult | nul
       ...(options.jsxImportSource && { importSource: options.jsxImportSource }),
     },
   });
-  const error = result.errors.find(({ severity }) => (severity as string) === 'Error');
+  // For a namespace that exports a variable, Oxc only warns, and writes wrong code.
+  const error = result.errors.find(
+    ({ severity, message }) => (severity as string) === 'Error' || message.includes('not supported'),
+  );
   if (error === undefined) return result;
   const line = Buffer.from(source)
     .toString('utf8', 0, error.labels[0]?.start ?? 0)

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import path from 'node:path';
+import { readTextFile } from '@strandline/core/files';
 import type * as GetTsconfig from 'get-tsconfig';
 import { PipelineError } from '../errors.js';
 
@@ -24,7 +25,14 @@ export function findTsconfig(module: string): string | undefined {
  * @throws PipelineError `PIPELINE_CONFIG`
  */
 export function readTsconfig(file: string, cache = files): Tsconfig {
-  const read = (one: string): Tsconfig => ({ path: one, config: library().parseTsconfig(one, cache) });
+  const read = (one: string): Tsconfig => {
+    const config = library().parseTsconfig(one, cache);
+    // The library takes a file in UTF-16 for an empty one. Its cache has the text of each file that it has read.
+    for (const [key, text] of cache)
+      if (typeof text === 'string' && text.includes('\0') && cache.delete(key))
+        readTextFile(key.replace(/^\w+:|:utf8$/g, ''));
+    return { path: one, config };
+  };
   try {
     const own = read(file);
     // Vite and Nx leave this file without sources, and keep the options in a file beside it.
