@@ -44,7 +44,8 @@ async function prisma(url: string, isPostgres: boolean, ledger: Ledger): Promise
     transaction: (work) => client.$transaction(work, { maxWait: 60_000, timeout: 60_000 }),
     execute: (tx: any, sql) => tx.$executeRawUnsafe(sql),
     apply(tx: any, effect) {
-      ledger.run(tx, effect);
+      // An inbox's first effect gets a proxy of the transaction, so its model identifies it.
+      ledger.run(tx.total, effect);
       const k = rowOf(effect);
       return tx.total.upsert({ where: { k }, create: { k, n: 1 }, update: { n: { increment: 1 } } });
     },
