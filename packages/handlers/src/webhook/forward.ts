@@ -55,6 +55,7 @@ function valuesOf(fields: readonly ForwardedField[], read: (name: string) => str
 /** The parser's error is left out, because it quotes the text. */
 function headerOf(event: OutboxEvent, name: string): string | null {
   try {
+    // `headerText` would take unreadable headers for none, and the event would go out without its tenant.
     return name in event.headers ? headerText(event, name) : null;
   } catch {
     throw new WebhookRefusedError(
