@@ -63,9 +63,18 @@ export async function emitEvent<Schemas extends EventSchemas | undefined = undef
     payload === null ? null : `"payload":${payload}`,
     headers === null ? null : `"headers":${headers}`,
   ].filter((field) => field !== null);
+  const content = `{${fields.join(',')}}`;
+  const escaped = content.replaceAll(/[\u0080-\uffff]/g, jsonEscape);
   const place = placeOf(executor);
+  // The source reads a message as UTF-8, but accepts only ASCII in an EUC database.
+  const forEuc = `case when getdatabaseencoding() like 'EUC%' then cast(${place(2)} as text) end`;
+  const bytes = `convert_to(coalesce(${forEuc}, cast(${place(3)} as text)), 'UTF8')`;
   // As text: some libraries have no type for an LSN.
-  const sql = `select pg_logical_emit_message(true, cast(${place(1)} as text), convert_to(cast(${place(2)} as text), 'UTF8'))::text as lsn`;
-  await executor.run(sql, [prefix, `{${fields.join(',')}}`]);
+  const sql = `select pg_logical_emit_message(true, cast(${place(1)} as text), ${bytes})::text as lsn`;
+  await executor.run(sql, [prefix, escaped === content ? null : escaped, content]);
   return id;
+}
+
+function jsonEscape(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }

@@ -230,6 +230,20 @@ describe('a tableless outbox', () => {
     expect(output).toEqual(['0/A0:2']);
   });
 
+  it.each([
+    ['UTF8', '4bf6', 'is not valid UTF-8'],
+    ['LATIN1', '4bf6', 'is not valid UTF-8'],
+    // "一" in this encoding, and "һ" in UTF-8.
+    ['EUC_CN', 'd2bb', 'is not ASCII'],
+  ])('in a %s database, refuses a message with the bytes %s', (encoding, hex, problem) => {
+    const { feed } = decoding({ messages, encoding });
+    const bytes = message('shop', '{"key":"##"}');
+    bytes.write(hex, bytes.indexOf('##'), 'hex');
+    expect(() => {
+      feed(begin(0xa0n), bytes);
+    }).toThrow(expect.objectContaining({ code: 'PG_MESSAGE', message: containing(problem) }));
+  });
+
   it('refuses a message that belongs to no transaction', () => {
     const { feed } = decoding({ messages });
     expect(() => {

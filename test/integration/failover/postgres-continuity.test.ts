@@ -1,6 +1,13 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { STOCK, testDatabase, waitUntil } from '@strandline/test-kit';
-import { deadLetters, postgres, type OutboxEvent, type StrandlineError } from 'strandline';
+import {
+  deadLetters,
+  emitEvent,
+  pgExecutor,
+  postgres,
+  type OutboxEvent,
+  type StrandlineError,
+} from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row } from '../shared/postgres-deployment.js';
 
@@ -481,6 +488,19 @@ test('messages in a LATIN1 database keep their text if they are written as UTF-8
   );
   await app.delivers(1, 2);
   expect(app.events.map(({ key }) => key).toSorted()).toEqual(['Ann', 'Zoë']);
+});
+
+test('in an EUC database, a message that may be in either encoding is undeliverable, and emitEvent writes none', async () => {
+  await using utf8 = await testDatabase();
+  await using app = await Deployment.create(server, PLAIN, 'EUC_CN');
+  app.settings = { deadLetters: deadLetters({ postgres: { url: utf8.url } }), onUndeliverable: 'stop' };
+  await app.start({ messages: { prefix: 'shop' } });
+  await using client = await connect(app.admin);
+  await emitEvent(pgExecutor(client), { id: '1', key: '一', payload: null }, { prefix: 'shop' });
+  await app.delivers(1);
+  await app.sql(`select pg_logical_emit_message(true, 'shop', '{"id":2,"key":"一"}'::text)`);
+  expect((await app.failure('PG_MESSAGE')).message).toContain('is not ASCII');
+  expect(app.events.map(({ key }) => key)).toEqual(['一']);
 });
 
 describe('the slot', () => {

@@ -238,6 +238,7 @@ export function decoderOptions(
     },
     messages: config.messages,
     nullKey: config.nullKey,
+    encoding: server.encoding,
     twoPhaseSlot: slot?.twoPhase === true ? identity.slot : undefined,
   };
 }

@@ -1,4 +1,4 @@
-import { isUtf8 } from 'node:buffer';
+import { isAscii, isUtf8 } from 'node:buffer';
 import { ByteReader } from './byte-reader.js';
 import type { OutboxSet, OutboxTable } from '@strandline/source-kit';
 import type { OutboxMessages } from '../config/config.js';
@@ -41,6 +41,8 @@ export interface DecoderOptions {
     readonly layouts: ReadonlyMap<number, readonly (string | null)[]>;
     readonly readAt: Lsn;
   } | null;
+  /** The database's encoding. Default UTF8. */
+  readonly encoding?: string;
   /** The slot's name, if it was created with two_phase. */
   readonly twoPhaseSlot?: string | undefined;
   readonly messages: OutboxMessages | null;
@@ -60,6 +62,19 @@ export interface ResumePoint {
   readonly lsn: Lsn;
   readonly ordinal: number;
 }
+
+const UTF8_CONTENT = {
+  accepts: isUtf8,
+  problem: 'is not valid UTF-8',
+  remedy: "Write the content as convert_to(content, 'UTF8').",
+};
+
+/** Short EUC text is often valid UTF-8 too, and the message does not say which it is. */
+const EUC_CONTENT = {
+  accepts: isAscii,
+  problem: 'is not ASCII, so it may be in UTF-8 or in the EUC encoding of the database',
+  remedy: String.raw`Write other characters as JSON's \u escapes.`,
+};
 
 /**
  * A class, because V8 may decide to allocate all objects of a literal in the old generation once many have survived a
@@ -186,7 +201,8 @@ export class Decoder implements PgoutputVisitor {
   message({ transactional, lsn, prefix, content }: LogicalMessage): void {
     if (this.#messages?.prefix !== prefix) return;
     // The server converts rows to the client's encoding, but sends a message as the bytes that were written.
-    const text = isUtf8(content) ? content.toString() : null;
+    const rule = this.#options.encoding?.startsWith('EUC') === true ? EUC_CONTENT : UTF8_CONTENT;
+    const text = rule.accepts(content) ? content.toString() : null;
     if (!transactional) {
       this.#nonTransactional(this.#messages, lsn, text ?? content.toString('hex'));
       return;
@@ -197,10 +213,13 @@ export class Decoder implements PgoutputVisitor {
     const position = logPosition(transaction.commitLsn, transaction.ordinal);
     const event =
       text === null
-        ? this.#messages.undeliverable(content.toString('hex'), position, transaction, transaction.ordinal, {
-            problem: 'is not valid UTF-8',
-            remedy: "Write the content as convert_to(content, 'UTF8').",
-          })
+        ? this.#messages.undeliverable(
+            content.toString('hex'),
+            position,
+            transaction,
+            transaction.ordinal,
+            rule,
+          )
         : this.#messages.fromContent(text, position, transaction, transaction.ordinal);
     this.#emit(event, transaction);
   }
