@@ -1,13 +1,7 @@
+import { emitEvent, pgExecutor } from '@strandline/outbox';
 import { startPostgres, type PostgresServer } from '@strandline/servers';
 import { STOCK, testDatabase, waitUntil } from '@strandline/test-kit';
-import {
-  deadLetters,
-  emitEvent,
-  pgExecutor,
-  postgres,
-  type OutboxEvent,
-  type StrandlineError,
-} from 'strandline';
+import { deadLetters, postgres, type OutboxEvent, type StrandlineError } from 'strandline';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { connect, Deployment, MAPPING, PARTITIONED, PLAIN, row } from '../shared/postgres-deployment.js';
 
