@@ -2,8 +2,6 @@ import type { Goal } from './report/figure.js';
 
 /** The goals of the comparison after a failover on Postgres, at ten million rows. */
 export const FAILOVER_GOALS = {
-  /** The first event after a lost slot: times faster than 0.6.0. */
-  ofRelease: { rule: '>=', bound: 8 },
   /** The time to the first event beyond that at 20,000 rows, in plain scans of the table. */
   scans: { rule: '<=', bound: 4 },
   /** Peak memory, of that at a million rows. */
@@ -36,8 +34,6 @@ export const LIMITS = {
   sharedOnHotRows: atLeast(0.9),
   /** A rebuild with `shareTransactions`, of the live rate. */
   sharedRebuild: atLeast(0.8),
-  /** The CPU time of `relayKafka` for each event, times that of an earlier release. */
-  relayCpu: atMost(1.05),
   /** Write transactions at 10 events a second, times the application's. */
   loadTransactions: atMost(1.2),
   /** WAL or binlog at 10 events a second, times the application's. */

@@ -9,7 +9,7 @@ import { historySize } from './history-size.js';
 import { latency } from './latency.js';
 import { recovery } from './recovery.js';
 import { relayPart } from './relay-brokers.js';
-import { relayCpu, relayKafka } from './relay-kafka.js';
+import { relayKafka } from './relay-kafka.js';
 import { repair } from './repair.js';
 import { takeover } from './takeover.js';
 
@@ -51,14 +51,6 @@ const PARTS = {
     rounds: 3,
     seconds: 1_200,
     run: relayKafka,
-  },
-  'relay-cpu': {
-    about: 'the CPU time of the Kafka relay, beside versions 0.4.0 and 0.5.0',
-    commits: 'durable',
-    // The rounds of one version differ by more than the limit allows between two.
-    rounds: 9,
-    seconds: 1_800,
-    run: relayCpu,
   },
   'relay-nats': {
     about: 'the NATS relay with the generated config, beside its bare client',

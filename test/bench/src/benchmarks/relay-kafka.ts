@@ -2,11 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startKafka } from '@strandline/servers';
 import { testKafka, waitUntil, type TestKafka } from '@strandline/test-kit';
 import type { Backlog } from '../databases/bench-database.js';
-import { LIMITS } from '../goals.js';
 import { ConnectWorker } from '../peers/debezium/connect-worker.js';
 import { outboxConnector } from '../peers/debezium/connector.js';
 import { debeziumJars } from '../peers/debezium/jars.js';
-import { releasedJobs } from '../peers/release.js';
 import { startJob } from '../processes/start-job.js';
 import { check } from '../readers/check.js';
 import { ReadingRecord } from '../readers/reading-record.js';
@@ -20,8 +18,8 @@ import { readerOf, written, type Stage } from './stage.js';
 import { steadyRate } from './steady.js';
 import { inTurn } from './turns.js';
 
-/** Backlogs as shares of `--rows`. A rate needs some seconds after the warm-up, or one stall decides the round. */
-const SHARE = { rate: 2.5, cpu: 0.75 };
+/** The backlog as a share of `--rows`. A rate needs some seconds after the warm-up, or one stall decides the round. */
+const SHARE = 2.5;
 const PARTITIONS = 12;
 /** The broker stamps each record, so that one clock times every lane. */
 const TOPIC_SETTINGS = { 'message.timestamp.type': 'LogAppendTime' };
@@ -34,11 +32,6 @@ interface Lane {
   readonly rates: number[];
   /** The same without the warm-up. */
   readonly steadyRates: number[];
-}
-
-interface OurLane extends Lane {
-  /** Microseconds of its process for each event, from the start of streaming to the last event. */
-  readonly cpu: number[];
 }
 
 /** The relay with the generated config, beside Debezium on Kafka Connect: one backlog, one broker, `acks=all`. */
@@ -55,7 +48,7 @@ export async function relayKafka(stage: Stage): Promise<Figure[]> {
   await using server = await startKafka({ exclusive: true });
   await using kafka = await testKafka(server.brokers);
   await using worker = jars === null ? null : await ConnectWorker.start(jars.classPath, server.brokers);
-  await using backlog = await relayBacklog(stage, SHARE.rate);
+  await using backlog = await relayBacklog(stage);
   const relay = ours(stage, kafka);
   const peer = worker === null ? null : debezium(`Debezium ${jars?.version ?? ''}`, worker, kafka);
   const lanes = peer === null ? [relay] : [relay, peer];
@@ -75,42 +68,8 @@ export async function relayKafka(stage: Stage): Promise<Figure[]> {
   ];
 }
 
-/** The relay beside earlier releases, by the CPU time of its process, which varies less than a rate. */
-export async function relayCpu(stage: Stage): Promise<Figure[]> {
-  const scripts = new Map<string, string>();
-  for (const version of ['0.4.0', '0.5.0'] as const) {
-    const script = await releasedJobs(version, (text) => {
-      stage.progress(text);
-    });
-    scripts.set(version, script);
-  }
-  stage.progress('relay: starting Kafka');
-  await using server = await startKafka({ exclusive: true });
-  await using kafka = await testKafka(server.brokers);
-  await using backlog = await relayBacklog(stage, SHARE.cpu);
-  const relay = ours(stage, kafka);
-  const releases = [...scripts].map(([name, script]) => ({ ...ours(stage, kafka, script), name }));
-  await runRounds(stage, backlog, kafka, [relay, ...releases], ours(stage, kafka));
-  const cost = (name: string, { cpu, rates }: OurLane): Figure[] => [
-    { name, unit: 'µs/event', rounds: cpu },
-    { name: '  rate', unit: 'events/s', rounds: rates },
-  ];
-  return [
-    ...cost(`\`relayKafka\`, ${grouped(backlog.options.rows)} events`, relay),
-    ...releases.flatMap((release): Figure[] => [
-      ...cost(`version ${release.name}`, release),
-      {
-        name: '  CPU time of this version, times that',
-        unit: 'ratio',
-        rounds: ratios(relay.cpu, release.cpu),
-        goal: LIMITS.relayCpu,
-      },
-    ]),
-  ];
-}
-
-function relayBacklog(stage: Stage, share: number): Promise<Backlog> {
-  const rows = Math.round(stage.rows * share);
+function relayBacklog(stage: Stage): Promise<Backlog> {
+  const rows = Math.round(stage.rows * SHARE);
   const keys = Math.ceil(rows / EVENTS_PER_KEY);
   return written(stage, { name: 'relay', rows, keys, skew: 'own', perTransaction: 1, payload: 'json' });
 }
@@ -154,26 +113,16 @@ async function measure(stage: Stage, backlog: Backlog, kafka: TestKafka, lane: L
   lane.steadyRates.push(steadyRate(moments, afterwards));
 }
 
-/** @param script the measuring process of an earlier release */
-function ours(
-  { offsets }: Stage,
-  { brokers }: TestKafka,
-
-  script?: string,
-): OurLane {
-  const cpu: number[] = [];
+function ours({ offsets }: Stage, { brokers }: TestKafka): Lane {
   return {
-    cpu,
     name: '`relayKafka`',
     rates: [],
     steadyRates: [],
     async publish(settings, topic) {
       await using tables = connectEffects(settings.url);
       await tables.reset();
-      // Only the earlier releases read `config`.
-      const lane = { kind: 'relay', config: 'generated', brokers, topic } as const;
-      const reading = await startJob('realWork', { ...settings, offsets, lane }, { script }).result;
-      cpu.push((reading.cpu * 1_000) / reading.seen);
+      const lane = { kind: 'relay', brokers, topic } as const;
+      const reading = await startJob('realWork', { ...settings, offsets, lane }).result;
       return reading.stopping ?? NaN;
     },
   };

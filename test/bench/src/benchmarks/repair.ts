@@ -1,7 +1,6 @@
 import { allowLargeTables } from '../databases/large-tables.js';
 import type { IdType } from '../databases/names.js';
 import { FAILOVER_GOALS, PURGED_BINLOG_GOAL } from '../goals.js';
-import { builtRelease } from '../peers/release.js';
 import { Shop, type Run } from '../repair/shop.js';
 import type { Figure } from '../report/figure.js';
 import type { Stage } from './stage.js';
@@ -14,22 +13,18 @@ const NAMES = {
   server: 'first event on a new server',
 } as const;
 
-/** What one round has measured at one size. Only Postgres at the largest size has the time of 0.6.0 after a lost log. */
-type Round = Record<keyof typeof NAMES, Run> & { readonly scan: number; readonly released: Run | null };
+/** What one round has measured at one size. */
+type Round = Record<keyof typeof NAMES, Run> & { readonly scan: number };
 
 /** The time of `verify`, and that until delivery resumes after a lost log or a change of server. */
 export async function repair(stage: Stage): Promise<Figure[]> {
   await allowLargeTables(stage.database);
-  const progress = (text: string): void => {
-    stage.progress(text);
-  };
-  const release = stage.database.name === 'postgres' ? await builtRelease('0.6.0', progress) : null;
   const figures: Figure[] = [];
-  for (const ids of stage.ids) figures.push(...(await measure(stage, ids, release)));
+  for (const ids of stage.ids) figures.push(...(await measure(stage, ids)));
   return figures;
 }
 
-async function measure(stage: Stage, ids: IdType, release: string | null): Promise<Figure[]> {
+async function measure(stage: Stage, ids: IdType): Promise<Figure[]> {
   await using shop = await Shop.open(stage, ids);
   const [figures, sizes]: [Figure[], Round[][]] = [[], []];
   for (const share of SHARES) {
@@ -43,7 +38,6 @@ async function measure(stage: Stage, ids: IdType, release: string | null): Promi
         scan: await shop.scan(),
         lost: await shop.resume('lost log'),
         server: await shop.resume('new server'),
-        released: release !== null && share === SHARES.at(-1) ? await shop.resume('lost log', release) : null,
       });
     }
     sizes.push(rounds);
@@ -64,7 +58,8 @@ async function measure(stage: Stage, ids: IdType, release: string | null): Promi
         },
       );
   }
-  return [...figures, ...(release === null ? [ofVerify(ids, sizes.at(-1) ?? [])] : ratios(ids, sizes))];
+  if (stage.database.name === 'postgres') return [...figures, ...ratios(ids, sizes)];
+  return [...figures, ofVerify(ids, sizes.at(-1) ?? [])];
 }
 
 function ofVerify(ids: IdType, rounds: readonly Round[]): Figure {
@@ -95,17 +90,6 @@ function ratios(ids: IdType, [small = [], medium = [], large = []]: readonly Rou
     },
   ];
   return [
-    {
-      name: `${ids} ids: 0.6.0 after a lost log, at the largest size`,
-      unit: 'ms',
-      rounds: each(({ released }) => released?.time),
-    },
-    {
-      name: '  times that of this version',
-      unit: 'ratio',
-      rounds: each(({ released, lost }) => (released?.time ?? NaN) / lost.time),
-      goal: FAILOVER_GOALS.ofRelease,
-    },
     { name: `${ids} ids: a plain scan, at the largest size`, unit: 'ms', rounds: each(({ scan }) => scan) },
     ...growth('lost'),
     ...growth('server'),

@@ -21,14 +21,11 @@ export interface RunningJob<Name extends JobName> {
 export function startJob<Name extends JobName>(
   job: Name,
   settings: Jobs[Name]['settings'],
-  {
-    script = SCRIPT,
-    heapLimit,
-  }: { readonly script?: string | undefined; readonly heapLimit?: number | undefined } = {},
+  { heapLimit }: { readonly heapLimit?: number | undefined } = {},
 ): RunningJob<Name> {
   const limit = heapLimit === undefined ? [] : [`--max-old-space-size=${String(heapLimit)}`];
   // 'advanced' passes typed arrays as they are.
-  const child = fork(script, [], { execArgv: [...process.execArgv, ...limit], serialization: 'advanced' });
+  const child = fork(SCRIPT, [], { execArgv: [...process.execArgv, ...limit], serialization: 'advanced' });
   let onReady: () => void = () => undefined;
   const ready = new Promise<void>((resolve) => {
     onReady = resolve;

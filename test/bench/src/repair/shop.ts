@@ -94,7 +94,7 @@ export class Shop implements AsyncDisposable {
   async verify(): Promise<Run> {
     const lines: string[] = [];
     const began = performance.now();
-    const used = await this.#run(CHECKOUT, false, ['verify', '--json'], (line) => lines.push(line) < 0);
+    const used = await this.#run(false, ['verify', '--json'], (line) => lines.push(line) < 0);
     const time = performance.now() - began;
     const { verdict, rows, delivered } = JSON.parse(lines.join('\n')) as VerifyReport;
     if (verdict !== 'complete' || rows !== this.#written || delivered !== rows)
@@ -103,12 +103,12 @@ export class Shop implements AsyncDisposable {
   }
 
   /** The time is from the start of a process that has missed some rows to its first event. It must deliver just those. */
-  async resume(after: 'lost log' | 'new server', checkout = CHECKOUT): Promise<Run> {
+  async resume(after: 'lost log' | 'new server'): Promise<Run> {
     await this.#write(MISSED);
     if (after === 'lost log') await this.#loseLog();
     const began = performance.now();
     let firstAt: number | undefined;
-    const used = await this.#run(checkout, after === 'new server', ['run'], (line) => {
+    const used = await this.#run(after === 'new server', ['run'], (line) => {
       if (!line.startsWith(PAYLOAD_START)) return false;
       firstAt ??= performance.now();
       this.#handle(ordinalOf(line));
@@ -146,28 +146,21 @@ export class Shop implements AsyncDisposable {
   }
 
   /** The config lies below the checkout, so that it imports that `strandline`. */
-  async #run(
-    checkout: string,
-    isUnproven: boolean,
-    args: readonly string[],
-    onLine: (line: string) => boolean,
-  ): Promise<Used> {
-    await mkdir(path.join(checkout, '.cache'), { recursive: true });
-    const directory = await mkdtemp(path.join(checkout, '.cache', 'bench-'));
+  async #run(isUnproven: boolean, args: readonly string[], onLine: (line: string) => boolean): Promise<Used> {
+    await mkdir(path.join(CHECKOUT, '.cache'), { recursive: true });
+    const directory = await mkdtemp(path.join(CHECKOUT, '.cache', 'bench-'));
     try {
-      await this.#writeConfig(directory, isUnproven, checkout);
-      return await runCommand(checkout, directory, args, onLine);
+      await this.#writeConfig(directory, isUnproven);
+      return await runCommand(CHECKOUT, directory, args, onLine);
     } finally {
       await rm(directory, { recursive: true });
     }
   }
 
   /** @param isUnproven makes the source answer as after a failover that the server does not vouch for */
-  #writeConfig(directory: string, isUnproven: boolean, checkout: string): Promise<void> {
+  #writeConfig(directory: string, isUnproven: boolean): Promise<void> {
     const { kind, ...offsets } = this.#stage.offsets;
     const source = this.#isPostgres ? 'postgres' : 'mysql';
-    // Without that option, 0.6.0 has no SQL store and looks for the offset under its plain name.
-    const options = checkout === CHECKOUT ? GENERATED : { ...GENERATED, defaults: '0.6' };
     const open = '(request) => source.open({ ...request, claim: (seed) => request.claim(seed) })';
     const recovery =
       'async (request) => ({ ...(await source.recovery(request)), isUnproven: async () => true })';
@@ -180,7 +173,7 @@ export class Shop implements AsyncDisposable {
         name: '${this.#name}',
         source: ${isUnproven ? `{ ...source, open: ${open}, recovery: ${recovery} }` : 'source'},
         offsets: ${kind}Offsets(${JSON.stringify(offsets)}),
-        ...${JSON.stringify(options)},
+        ...${JSON.stringify(GENERATED)},
         handle: (event) => console.log(event.payloadText),
       });`,
     );
