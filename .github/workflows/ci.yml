@@ -21,6 +21,8 @@ jobs:
       options: --init --privileged --shm-size=2g
     steps:
       - uses: actions/checkout@v4
+      # The container runs as root and the runner's user owns the checkout, so git would refuse it. Some tests replace HOME.
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -40,6 +40,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
+      # The container runs as root and the runner's user owns the checkout, so git would refuse it. Some tests replace HOME.
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       # The tests download the servers themselves, with micromamba, apt and Maven.
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -97,9 +97,8 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 26
-          registry-url: https://registry.npmjs.org
-      - run: npm publish "./$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance --access public --tag "$CHANNEL"
+      # npm trusts this workflow, so it needs no token. A maintainer approves the staged version.
+      - run: npm stage publish "./$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance --access public --tag "$CHANNEL"
         env:
           PACKAGE: ${{ matrix.package }}
           CHANNEL: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -165,6 +165,11 @@ describe('the Kubernetes manifest', () => {
   });
 });
 
+test.each(['ci', 'long-suite'])('the container of the workflow %s lets git read the checkout', (name) => {
+  const commands = jobOf(name, name).steps.flatMap(({ run }) => run ?? []);
+  expect(commands[0]).toBe('git config --system --add safe.directory "$GITHUB_WORKSPACE"');
+});
+
 function jobOf(workflow: string, name: string): Job {
   const { jobs } = parse(read(`../.github/workflows/${workflow}.yml`)) as { jobs: Record<string, Job> };
   return jobs[name] ?? expect.fail(`${workflow}.yml has no job ${name}.`);
