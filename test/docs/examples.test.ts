@@ -49,9 +49,9 @@ function writeExamples(folder: string, page: Page): void {
   }
 }
 
-/** Writes the config as the page's `diff` blocks leave it. */
+/** Writes the config as the page's `diff` blocks leave it, if the page changes or imports it. */
 function writeChangedConfig(folder: string, page: Page): void {
-  if (changesOf(page, CONFIG).length === 0) return;
+  if (changesOf(page, CONFIG).length === 0 && !page.text.includes(`from './${CONFIG}'`)) return;
   const config = changedConfig(page, CONFIG);
   if (NEEDS_ORM.test(config)) return;
   mkdirSync(path.join(folder, page.file), { recursive: true });

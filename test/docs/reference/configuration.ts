@@ -31,7 +31,7 @@ const COMMON_EXPORTS = [
   ['Write events', '[`insertEvent`](#insertevent-and-insertevents) of `@strandline/outbox`'],
   [
     'Test a handler',
-    '[`runPipeline` and `testEvent`](../guides/handlers.md#test-without-a-server) of `strandline/testing`',
+    '[`runPipeline` and `testEvent`](../guides/testing.md#without-a-server) of `strandline/testing`',
   ],
 ];
 

@@ -1,13 +1,14 @@
-import { pythonEnvironment, runPostgresTool } from '@strandline/servers';
+import { pythonEnvironment } from '@strandline/servers';
 import { describe, expect, test } from 'vitest';
-import { repositoryFiles } from '../../docs/pages.js';
+import { allPages } from '../../docs/pages.js';
 import { commandsOf } from '../packaging/package/doc-shell.js';
 import { exampleOf, followExample } from './reader.js';
 
-/** These have a test of their own in this folder. Any other guide runs here, so a new one cannot be forgotten. */
-const OWN_TEST =
-  /\/(handlers|failures|effects-once|operating|projections|consumers|orms|schema-tools|brokers|kafka|mysql|backups|any-language)\.md$/;
-const pages = repositoryFiles('docs/guides');
+/** These have a test of their own in this folder. Any other example runs here, so a new one cannot be forgotten. */
+const OWN_TEST = /\/(handlers|failures|effects-once|operating|projections|consumers|kafka|any-language)\.md$/;
+const pages = allPages()
+  .filter(({ file, text }) => file.startsWith('docs/') && text.includes('\n## Example'))
+  .map(({ file }) => file);
 
 describe('the example runs as pasted', { timeout: 400_000 }, () => {
   test.each(pages.filter((file) => !OWN_TEST.test(file)))('%s', async (file) => {
@@ -19,13 +20,6 @@ describe('the example runs as pasted', { timeout: 400_000 }, () => {
     const pip = commandsOf(exampleOf(file)).find((line) => line.startsWith('pip install ')) ?? '';
     const python = await pythonEnvironment(pip.replaceAll('"', '').split(' ').slice(2));
     const variables = { ...python, PATH: `$PWD/node_modules/.bin:${String(python['PATH'])}` };
-    expect(await followExample(file, { afterFirstSteps: false, variables })).toBe(3);
-  });
-
-  test('docs/guides/backups.md', async () => {
-    // The pg_dump on the PATH may be older than the server, or missing.
-    const programs = (await runPostgresTool('18', 'pg_config', ['--bindir'])).trim();
-    const replace = { pg_dump: `'${programs}/pg_dump'` };
-    expect(await followExample('docs/guides/backups.md', { replace })).toBeGreaterThan(0);
+    expect(await followExample(file, { afterFirstSteps: false, variables })).toBe(2);
   });
 });

@@ -5,7 +5,6 @@ import { freePort, startPostgres } from '@strandline/servers';
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { createConnection } from 'mysql2/promise';
 import pg from 'pg';
 import { readPage, root, type CodeBlock } from '../../docs/pages.js';
 import { blocksOf, DocShell } from '../packaging/package/doc-shell.js';
@@ -29,8 +28,6 @@ export interface ReaderOptions {
   readonly replace?: Readonly<Record<string, string>>;
   /** The project's `node_modules`, which stands for the guide's `npm install`. Default: that of the checkout. */
   readonly modules?: string;
-  /** A MySQL database that gets the `sql` blocks instead. Their results are not shown. */
-  readonly mysqlUrl?: string;
   /** Exported before the first step. They stand for the guide's `pip install` and global installs. */
   readonly variables?: Readonly<Record<string, string>>;
   /** Gets each step and its output. */
@@ -55,7 +52,7 @@ export async function followExample(file: string, options: ReaderOptions = {}): 
     'postgres://postgres:secret@localhost:5432': url.replace(/\/shop$/, ''),
     ...options.replace,
   });
-  const reader = new Reader(project, options.mysqlUrl ?? url, options.trace);
+  const reader = new Reader(project, url, options.trace);
   for (const [name, value] of Object.entries(options.variables ?? {}))
     await reader.follow('sh', `export ${name}="${value}"`);
   const example = [...(options.after ?? []), file].flatMap(exampleOf);
@@ -155,15 +152,6 @@ class Reader {
 
   /** Returns the rows as psql prints them. */
   async #query(text: string): Promise<string> {
-    if (this.#url.startsWith('mysql:')) {
-      const connection = await createConnection({ uri: this.#url, allowPublicKeyRetrieval: true });
-      try {
-        await connection.query(text);
-      } finally {
-        await connection.end();
-      }
-      return '';
-    }
     const client = new pg.Client({ connectionString: this.#url, types: { getTypeParser: () => String } });
     await client.connect();
     try {

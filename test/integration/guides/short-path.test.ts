@@ -1,14 +1,31 @@
-import { startRedis } from '@strandline/servers';
+import { ormPackages } from '@strandline/test-kit';
+import { mkdirSync, symlinkSync } from 'node:fs';
+import path from 'node:path';
 import { expect, test } from 'vitest';
+import { Project, root } from '../packaging/package/project.js';
 import { followExample } from './reader.js';
 
 const timeout = 400_000;
 
+/** The checkout has no ORM, and the folder of the ORMs has no Strandline. */
+async function modulesWithDrizzle(): Promise<Project> {
+  await ormPackages.install();
+  const orms = await ormPackages.directory();
+  const modules = new Project();
+  mkdirSync(modules.file('.bin'));
+  for (const [name, from] of Object.entries({
+    '.bin/strandline': root,
+    strandline: root,
+    'drizzle-orm': orms,
+    pg: orms,
+  }))
+    symlinkSync(path.join(from, 'node_modules', name), modules.file(name));
+  return modules;
+}
+
 test("the README's program runs as pasted", { timeout }, async () => {
-  // Arguments of its own select a private server, on which the pipeline's name is free.
-  await using redis = await startRedis({ args: ['--appendonly', 'yes'] });
-  const replace = { 'redis://localhost:6379': redis.url };
-  expect(await followExample('README.md', { afterFirstSteps: false, replace })).toBe(1);
+  await using modules = await modulesWithDrizzle();
+  expect(await followExample('README.md', { afterFirstSteps: false, modules: modules.path })).toBe(1);
 });
 
 test('the guides of the short path run one after the other in one project', { timeout }, async () => {

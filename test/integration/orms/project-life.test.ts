@@ -13,9 +13,7 @@ const JITI = new URL('../../../node_modules/.bin/jiti', import.meta.url).pathnam
 
 /** The guide's test, with the two functions that it declares, and the set-up that it asks for. */
 function guidesTest(adminUrl: string): string {
-  const block = readPage('docs/guides/environments.md').blocks.find(({ text }) =>
-    text.includes('testPipeline'),
-  );
+  const block = readPage('docs/guides/testing.md').blocks.find(({ text }) => text.includes('testPipeline'));
   return (block?.text ?? '').replace(
     /declare .*\ndeclare .*/,
     () => `import { setup } from 'strandline';

@@ -1,15 +1,40 @@
-import { readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { NpmPackages } from '@strandline/test-kit';
 import { expect, test } from 'vitest';
+import { blocksOf, commandsOf, DocShell } from './package/doc-shell.js';
 import { expectFirstPipeline } from './package/first-pipeline.js';
 import { INSTALL_TIMEOUT, Project, root } from './package/project.js';
 import { packedTarballs } from './package/tarballs.js';
 
-test(
-  'a git install has the code of the tarball and delivers an outbox',
+const releasesOfNpm = new NpmPackages({
+  source: path.join(import.meta.dirname, 'package', 'npm'),
+  cache: path.join(root, '.cache', 'npm-releases'),
+});
+
+/** Types the commands of docs/installing.md, and returns the registry paths that npm has looked up. */
+async function installFromGit(project: Project, npm: string, repository: string): Promise<string> {
+  await releasesOfNpm.install();
+  mkdirSync(project.file('bin'));
+  const cli = path.join(await releasesOfNpm.directory(), 'node_modules', npm, 'bin', 'npm-cli.js');
+  symlinkSync(cli, project.file('bin/npm'));
+  const shell = new DocShell(project, '.');
+  await shell.run('export PATH="$PWD/bin:$PATH" npm_config_prefer_offline=true npm_config_loglevel=http');
+  // The checkout's build cache saves compiling the same sources again.
+  await shell.run(`export TURBO_CACHE_DIR='${path.join(root, '.turbo', 'cache')}'`);
+  expect(`npm${(await shell.run('npm --version')).stdout}`).toMatch(`${npm}.`);
+  let log = '';
+  for (const command of commandsOf(blocksOf('docs/installing.md', 'From git')))
+    log += (await shell.run(command.replace('file:///path/to/strandline', pathToFileURL(repository).href)))
+      .stderr;
+  return (log.match(/https?:\/\/\S+/g) ?? []).map((url) => new URL(url).pathname).join();
+}
+
+test.each(['npm11', 'npm12'])(
+  'a git install with %s has the code of the tarball and delivers an outbox',
   { timeout: INSTALL_TIMEOUT },
-  async () => {
+  async (npm) => {
     await using project = new Project();
     // A repository of the working tree, so that uncommitted changes are tested too.
     const repository = project.file('strandline.git');
@@ -34,12 +59,9 @@ test(
       '--message=Snapshot',
     ]);
 
-    // The checkout's build cache saves compiling the same sources again.
-    const lookups = await project.npmInstall([`git+${pathToFileURL(repository).href}`], {
-      TURBO_CACHE_DIR: path.join(root, '.turbo', 'cache'),
-    });
-    expect(lookups.join()).toContain('mysql2');
-    expect(lookups.join()).not.toContain('strandline');
+    const lookups = await installFromGit(project, npm, repository);
+    expect(lookups).toContain('mysql2');
+    expect(lookups).not.toContain('strandline');
 
     const [tarball = ''] = await packedTarballs();
     await project.run('tar', ['-xzf', tarball]);

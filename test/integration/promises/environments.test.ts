@@ -1,4 +1,4 @@
-/** The table in docs/guides/environments.md, with the config that `init` writes. `failover/physical-copy` has the disk copies. */
+/** The questions of docs/guides/environments.md, with the config that `init` writes. `failover/physical-copy` has the disk copies. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { runSql } from '@strandline/test-kit';
 import { describe, expect, onTestFinished, test } from 'vitest';

@@ -12,7 +12,7 @@ import { VerifyProject } from '../shared/verify-project.js';
 const servers = new OwnMysqlServers();
 afterAll(() => servers[Symbol.asyncDispose]());
 
-const { blocks } = readPage('docs/guides/changing-events.md');
+const blocks = ['changing-events', 'erasing'].flatMap((name) => readPage(`docs/guides/${name}.md`).blocks);
 const snippet = (words: string): string =>
   blocks.find(({ text }) => text.includes(words))?.text.trim() ?? expect.fail(`The guide lacks ${words}.`);
 

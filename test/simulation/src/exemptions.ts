@@ -25,7 +25,7 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a failover takes the history back with the outbox, and its ids are taken again'],
   },
   unrecordedId: {
-    page: 'docs/guides/verify.md',
+    page: 'docs/reference/upgrading.md',
     sentence:
       'Such an id counts as used if it is at most 1,000, and either its row was there at the upgrade or all known ids are at least twice as high.',
     neededBy: ['recovery', 'a very low id commits late, after a time without a history'],
@@ -37,25 +37,25 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a replay repeats a forgotten event of a table whose ids have come again'],
   },
   undoneErasure: {
-    page: 'docs/guides/changing-events.md',
+    page: 'docs/guides/erasing.md',
     sentence:
       'A restore or a failover that takes the outbox or the SQL store back to before an erasure undoes that part of it.',
     neededBy: ['recovery', 'a restore of the SQL store undid an erasure'],
   },
   erasedWithoutHistory: {
-    page: 'docs/guides/changing-events.md',
+    page: 'docs/reference/upgrading.md',
     sentence:
       'A process of 0.7.0 without a history does not know of erasures, and delivers whatever it reads from the log.',
     neededBy: ['recovery', 'a process without a history read an erased event again'],
   },
   changedErasedRow: {
-    page: 'docs/guides/changing-events.md',
+    page: 'docs/guides/erasing.md',
     sentence:
       'A row that is updated or corrected in the meantime counts as a new event, and can be delivered.',
     neededBy: ['recovery', 'an erased row was corrected instead of deleted'],
   },
   erasedWithoutKey: {
-    page: 'docs/guides/changing-events.md',
+    page: 'docs/guides/erasing.md',
     sentence:
       'An event whose key could not be read is found only if its row is still there and has been corrected.',
     neededBy: ['recovery', 'an event without a key shares its id with an erased one'],
@@ -149,7 +149,7 @@ export const EXEMPTIONS = {
     neededBy: ['delivery', 'a key is held while the offset store is away'],
   },
   raisedThreshold: {
-    page: 'docs/reference/failure-handling.md',
+    page: 'docs/guides/failures.md',
     sentence:
       'Each reopening takes ten times as many newly failing keys as the one before, until 10 calls in a row have succeeded or no new key has failed for 10 seconds. An outage of fewer keys during that time does not open the breaker, so those keys use up their attempts.',
     neededBy: ['delivery', 'a second outage follows the first at once'],
@@ -181,16 +181,15 @@ export const EXEMPTIONS = {
 
   // Recovery
   beforeHistory: {
-    page: 'docs/reference/inherent-limits.md',
-    sentence:
-      'Rows that are older than the history, or that a process of 0.7.0 delivered without one, are not checked.',
+    page: 'docs/reference/promises.md',
+    sentence: 'Rows that are older than the history, or that were delivered without one, are not checked.',
     neededBy: [
       'recovery',
       'the offset was lost during a start, and the checkpoint came back with the new timeline',
     ],
   },
   deletedWithoutTrace: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'An event that the history never recorded, and whose row was deleted, is reported only if something shows that the outbox deletes its rows.',
     neededBy: ['recovery', 'the table is truncated during a gap'],
@@ -215,12 +214,12 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a failover follows a crash that has kept a settled event out of the history'],
   },
   outdatedAnswer: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence: 'A command answers for the moment at which it read the log and the stores.',
     neededBy: ['recovery', 'a failover loses commits that a running replay has read'],
   },
   pendingThenLost: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence: 'A command answers for the moment at which it read the log and the stores.',
     neededBy: ['recovery', 'the log is lost while verify runs'],
   },
@@ -230,7 +229,7 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a failover kept the list of a repair and lost its doubts'],
   },
   keylessRow: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'A row that was parked because its key cannot be read has no place in the order of any key until it gets a key.',
     neededBy: ['recovery', 'a corrected row parked its new key from before an event that was held'],
@@ -242,13 +241,13 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'the offset goes back into a skipped part, and a repair delivers the rest of it'],
   },
   unplacedLoss: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'A replay leaves out the commits that the database lost, unless they were delivered by a snapshot or a repair, or before a move to another database.',
     neededBy: ['recovery', 'a failover lost a row without a key that a repair had read'],
   },
   expiredLoss: {
-    page: 'docs/reference/rebuilds.md',
+    page: 'docs/guides/projections.md',
     sentence: 'The row of an expired event whose commit a failover has lost counts as deleted too.',
     neededBy: [
       'recovery',
@@ -256,7 +255,7 @@ export const EXEMPTIONS = {
     ],
   },
   lostDeadLetter: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence:
       'A repair cannot order the dead letter of a lost commit, because its row is gone, so rows that the repair repeats can arrive after it.',
     neededBy: ['projections', 'a repair repeated a row behind the dead letter of a lost commit'],
@@ -268,7 +267,7 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'a second restore came while a key was repeating its events'],
   },
   lostHold: {
-    page: 'docs/reference/inherent-limits.md',
+    page: 'docs/reference/promises.md',
     sentence: 'A pause or hold that no running owner had applied yet is lost without a warning.',
     neededBy: ['recovery', 'a failover loses a hold that no owner has seen'],
   },
@@ -299,7 +298,7 @@ export const EXEMPTIONS = {
     neededBy: ['recovery', 'the log is released while a replay that allows omissions is interrupted'],
   },
   expiredEvents: {
-    page: 'docs/reference/replays.md',
+    page: 'docs/guides/replay.md',
     sentence:
       'Once events have expired from the history, a replay from `earliest` warns and exits with 5; `--from-table` takes them, and all events before a gap, from the outbox.',
     neededBy: ['recovery', 'an abandoned plan does not excuse a row that a new server omits'],
@@ -307,7 +306,7 @@ export const EXEMPTIONS = {
 
   // Rebuilds
   refusedOnTheWay: {
-    page: 'docs/reference/replays.md',
+    page: 'docs/guides/replay.md',
     sentence:
       'A replay that is already running stops with the same error if it meets a lost log or a repair, or cannot finish a key that it has begun.',
     neededBy: ['projections', 'a failover during a rebuild lost every row'],
@@ -319,7 +318,7 @@ export const EXEMPTIONS = {
     neededBy: ['projections', 'a range that began and ended at a repair lacked its rows'],
   },
   ranMeanwhile: {
-    page: 'docs/reference/failure-handling.md',
+    page: 'docs/guides/operating.md',
     sentence:
       'If a handler call goes on for five more seconds, or the owner does not reply, the action still takes place.',
     neededBy: ['projections', 'a key is discarded while its dead letters run, and then rebuilt'],

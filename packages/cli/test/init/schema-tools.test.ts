@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -163,11 +163,6 @@ describe('the advice', () => {
 });
 
 const root = path.resolve(import.meta.dirname, '../../../..');
-
-test("the guide's model is the one that init prints", () => {
-  const guide = readFileSync(path.join(root, 'docs/guides/schema-tools.md'), 'utf8');
-  expect(guide.replace('// prettier-ignore\n', '')).toContain(adviceIn(npm('drizzle-orm'))[0]?.text);
-});
 
 test('the reference has every model and setting', async () => {
   const both = { Postgres: POSTGRES, 'MySQL and MariaDB': MYSQL };

@@ -27,7 +27,7 @@ import {
 } from './surroundings.js';
 
 /*
- * The table in docs/guides/environments.md, row by row. The SQL store records which environment this is, and where. In the same place
+ * The questions of docs/guides/environments.md, in their order. The SQL store records which environment this is, and where. In the same place
  * a pipeline continues, and anywhere else it asks. Nothing in this file writes.
  */
 

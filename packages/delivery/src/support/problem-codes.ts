@@ -113,7 +113,7 @@ export const PROBLEMS = {
   ],
   ROWS_UNDELIVERED: [
     'critical',
-    "The owner's [check of the outbox](repairs.md#undelivered-rows) has found rows that were never delivered, and that the log will not deliver. Other events continue.",
+    "The owner's [check of the outbox](../guides/verify.md#the-background-check) has found rows that were never delivered, and that the log will not deliver. Other events continue.",
     REPAIR_ROWS,
   ],
   NO_OWNER: [

@@ -50,7 +50,7 @@ export class SnapshotSort {
       return values.slice(this.#label.length);
     throw this.#fail(
       `The start snapshot of ${this.#outbox.table} cannot continue in the order of ${this.names}, because it began in another.`,
-      "Until it has finished, set outbox.snapshotOrder to the columns by which it began, such as ['created_at', 'id']. docs/reference/repairs.md#unfinished-snapshots lists those of the presets.",
+      "Until it has finished, set outbox.snapshotOrder to the columns by which it began, such as ['created_at', 'id']. docs/reference/upgrading.md#the-database lists those of the presets.",
     );
   }
 

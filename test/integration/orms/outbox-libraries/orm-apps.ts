@@ -80,9 +80,7 @@ export interface AppOptions {
 /** The code of the guides' block that begins with `// <name>.ts`, or of the one with the pool's listeners. `shared` is Prisma's with `shareTransactions`. */
 export function snippet(name: string | null): string {
   if (name === 'shared') return withSharing(snippet('prisma'));
-  const blocks = ['guides/effects-once', 'guides/orms', 'reference/orm-inbox'].flatMap(
-    (page) => readPage(`docs/${page}.md`).blocks,
-  );
+  const blocks = ['guides/effects-once', 'guides/orms'].flatMap((page) => readPage(`docs/${page}.md`).blocks);
   const found = blocks.find(({ text }) => text.startsWith(name === null ? 'pool.on(' : `// ${name}.ts`));
   if (found === undefined) throw new Error(`The guides have no example for ${name ?? 'the listeners'}.`);
   return found.text;

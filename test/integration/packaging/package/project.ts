@@ -58,11 +58,8 @@ export class Project implements AsyncDisposable {
     return command;
   }
 
-  /** Returns the registry paths that npm looked up, over the network or in its cache. */
-  async npmInstall(specs: readonly string[], env: Environment = {}): Promise<string[]> {
-    const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=http'];
-    const { stderr } = await this.run('npm', ['install', ...flags, ...specs], env);
-    return (stderr.match(/https?:\/\/\S+/g) ?? []).map((url) => new URL(url).pathname);
+  async npmInstall(specs: readonly string[]): Promise<void> {
+    await this.run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', ...specs]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -15,7 +15,7 @@ export NODE_COMPILE_CACHE='${path.join(root, '.cache', 'compiled')}'
 exec '${process.execPath}' --no-opt --single-threaded-gc node_modules/.bin/strandline "$@"
 `;
 
-/** The inboxes of docs/guides/effects-once.md and docs/reference/inbox.md. */
+/** The inboxes of docs/guides/effects-once.md. */
 const DRIVERS = {
   postgres: {
     pool: `import pg from 'pg';

@@ -183,7 +183,7 @@ const REASONS: Readonly<Record<Unrestorable['why'], string>> = {
 
 /** This advice names no command, because a pasted `erase` would also erase the key's other events. */
 const ERASED_BY_HAND =
-  'If its key was erased on purpose, record that: see docs/guides/changing-events.md#if-you-have-deleted-the-rows-by-hand.';
+  'If its key was erased on purpose, record that: see docs/guides/erasing.md#if-you-have-deleted-the-rows-by-hand.';
 
 /** @param others further such events in the same part of the range */
 export function unrestorableError(

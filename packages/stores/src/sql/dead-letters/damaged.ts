@@ -90,6 +90,6 @@ export async function damagedKey(
     `The stored key of dead letter ${id} is damaged, so its events cannot be kept in order.`,
     `Look up the key of the event ${textOf(row, 'event_id')} in the outbox, and restore it: ` +
       `update ${table} set event_key = '<key>' where key_hash = ${hash}; ` +
-      'To restore many at once, see docs/reference/failure-handling.md.',
+      'To restore many at once, see docs/guides/failures.md#damaged-dead-letters.',
   );
 }
