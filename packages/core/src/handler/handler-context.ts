@@ -48,7 +48,7 @@ export interface HandlerContext {
   /**
    * Identifies the event to a service that deduplicates requests, such as `mails/5d41402a9f3b/public.outbox/42`. It is the same for
    * every attempt, redelivery and replay, and differs between ids and between pipelines. Unless the id is a UUID, it also differs
-   * between environments that were set up after 0.7.0. It has at most 200 characters and is safe in an HTTP header. Reading it in
+   * between environments (docs/reference/upgrading.md has the exception). It has at most 200 characters and is safe in an HTTP header. Reading it in
    * a batch throws `PIPELINE_BATCH`, because a batch may be composed differently the next time: use `idempotencyKeyOf`.
    */
   readonly idempotencyKey: string;
