@@ -226,10 +226,14 @@ export class VerifyProject implements AsyncDisposable {
   }
 
   async untilHandled(...ids: readonly (number | string)[]): Promise<void> {
-    await waitUntil(`${String(ids.length)} rows are handled`, () => {
-      const handled = new Set(this.handled());
-      return ids.every((id) => handled.has(String(id)));
-    });
+    await waitUntil(
+      `${String(ids.length)} rows are handled`,
+      () => {
+        const handled = new Set(this.handled());
+        return ids.every((id) => handled.has(String(id)));
+      },
+      { progress: () => new Set(this.handled()).size },
+    );
   }
 
   /** A module is loaded only once, so each pipeline gets its own copy of the config. */
