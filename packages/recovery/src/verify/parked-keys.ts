@@ -138,7 +138,8 @@ export class ParkedKeys {
     }
     for (const letter of waiting) {
       const { key, position } = letter.event;
-      if (isAhead(letter) && !omitted.has(letter)) continue;
+      const isLeftToLog = isAhead(letter) && !omitted.has(letter);
+      if (isLeftToLog && !parked.#keys.has(key)) continue;
       const parkedKey: ParkedKey = parked.#keys.get(key) ?? {
         front: new Set(),
         mayBeMoved: true,
@@ -148,6 +149,8 @@ export class ParkedKeys {
       };
       if (parkedKey.mayBeMoved) parkedKey.front.add(letter);
       parkedKey.mayBeMoved &&= letter.reason === 'overflow' && (await mayHaveMoved(context, letter));
+      // It keeps its position, but the rows that precede it must still run before the key counts as parked.
+      if (isLeftToLog) continue;
       if (parkedKey.letters.length === 0 && !parkedKey.mayBeMoved)
         parkedKey.isAtStart = isLogPosition(position) && state.compare(position, start) === 0;
       parkedKey.letters.push(letter.id);

@@ -4,6 +4,32 @@ import { commit, scenario, type Found } from './notation.js';
 /** The order of parked keys. */
 export const parkedKeys: readonly Found[] = [
   {
+    name: 'a corrected row joined a held key between two of its rows, which the log then lost',
+    scenario: scenario(
+      384284071,
+      { log: 'slot', onGap: 'stop', slowest: 2, checks: false, offersServer: true },
+      {
+        commits: [
+          {
+            at: 1004,
+            rows: [
+              { key: 'c', fate: 'ok' },
+              { key: 'b', fate: 'keyless' },
+              { key: 'c', fate: 'keyless' },
+            ],
+          },
+          commit(1313, 'c'),
+          commit(1491, 'c'),
+        ],
+        faults: [{ at: 1534, kind: 'purge log', lag: 60, down: 0 }],
+        commands: [
+          { at: 74, kind: 'hold', key: 'c', lasts: 2500 },
+          { at: 1209, kind: 'retry' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a restore and a release gave the holds the revision that the owner had',
     scenario: scenario(
       789001207,
