@@ -62,7 +62,7 @@ export class Environment implements AsyncDisposable {
   /** Resolves when both pipelines have delivered new events, and all before them. */
   async delivers(): Promise<void> {
     await this.shop.untilWritten();
-    await this.shop.untilDelivered();
+    await this.shop.untilDelivered().catch(this.#throwWithLogs);
   }
 
   /** As the administrator. */
@@ -72,10 +72,12 @@ export class Environment implements AsyncDisposable {
 
   /** The deadline leaves room for the minute after which a call counts as hung. */
   async until(what: string, check: () => boolean | Promise<boolean>): Promise<void> {
-    await waitUntil(what, check, { deadlineMs: 180_000, everyMs: 100 }).catch((error: unknown) => {
-      throw new Error([String(error), ...this.replicas.map(({ log }) => log.slice(-3_000))].join('\n'));
-    });
+    await waitUntil(what, check, { deadlineMs: 180_000, everyMs: 100 }).catch(this.#throwWithLogs);
   }
+
+  readonly #throwWithLogs = (error: unknown): never => {
+    throw new Error([String(error), ...this.replicas.map(({ log }) => log.slice(-3_000))].join('\n'));
+  };
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const replica of this.replicas) await replica.kill();
