@@ -50,7 +50,10 @@ interface CommonWebhookOptions {
   readonly connectTimeout?: Duration;
   /** The time allowed for the response, once connected. Default 30 s. */
   readonly timeout?: Duration;
-  /** The 4xx and 5xx statuses that are not retried, as a list or a function. Default: 4xx except 408, 409, 421, 425 and 429. */
+  /**
+   * The 4xx and 5xx statuses that end an event's attempts at once, as a list or a function. If you set it, the parked key waits
+   * for an operator, and otherwise `parking.schedule` applies. Default: 4xx except 408, 409, 421, 425 and 429.
+   */
   readonly permanent?: readonly number[] | ((status: number) => boolean);
   /** The longest delay that `Retry-After` can impose. Default 10 minutes. */
   readonly maxRetryAfter?: Duration;

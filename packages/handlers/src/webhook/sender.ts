@@ -179,7 +179,7 @@ function statusError(
         problem,
         status === 410
           ? 'The receiver wants no more events; remove this webhook.'
-          : "This status counts as permanent. See the receiver's log, or change the permanent option.",
+          : "This status ends the event's attempts at once. See the receiver's log, or change the permanent option.",
       );
     case 'retry':
       return new WebhookError('WEBHOOK_STATUS', problem, "See the receiver's log.", details, status);
