@@ -3,6 +3,30 @@ import { commit, scenario, type Found } from './notation.js';
 
 export const moves: readonly Found[] = [
   {
+    name: 'the offset was moved back over the repair of a failover that had lost commits',
+    scenario: scenario(
+      7,
+      { log: 'binlog', offersServer: false },
+      {
+        commits: [
+          commit(1629, 'ac'),
+          { at: 1663, rows: [{ key: 'a', fate: 'unreadable' }] },
+          commit(1820, 'ca'),
+          commit(2638, 'ab'),
+          commit(3423, 'a'),
+        ],
+        faults: [
+          { at: 2336, kind: 'failover', down: 0, lag: 600 },
+          { at: 2687, kind: 'reuse ids', down: 0 },
+        ],
+        commands: [
+          { at: 2083, kind: 'erase', key: 'c', deletion: 'granted', killAfter: null },
+          { at: 2414, kind: 'offset back' },
+        ],
+      },
+    ),
+  },
+  {
     name: 'a restore brought back a move that had just been claimed, and only one commit had followed',
     scenario: scenario(
       7301134,
