@@ -50,7 +50,7 @@ export class MutantBuild implements AsyncDisposable {
     return build;
   }
 
-  /** Plays until a schedule fails: the recorded one, the regression schedules, and then the seeds from 1. */
+  /** Plays until a schedule fails: the recorded one, that with other delays, the regression schedules, and then the seeds from 1. */
   async play(simulation: SimulationName, { name, file, line, becomes }: Mutation): Promise<Figures> {
     const [packageName = '', ...rest] = file.split('/');
     const target = path.join(this.#scope, packageName, 'dist', ...rest);

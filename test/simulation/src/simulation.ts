@@ -59,6 +59,20 @@ export class Simulation<Scenario extends { readonly seed: number }> {
     return found === undefined ? noFigures() : this.#playOne(found.scenario, counting, found.name);
   }
 
+  /**
+   * Plays the steps of that schedule with the delays of other seeds, until one fails. Any further call of a store shifts all
+   * later delays, so a schedule that has found a race may need others to find it again.
+   */
+  async playWithOtherDelays(schedule: number | string, runs: number): Promise<Figures> {
+    const found = this.#definition.found.find(({ name }) => name === schedule);
+    const scenario = typeof schedule === 'number' ? this.#definition.scenarioOf(schedule) : found?.scenario;
+    const figures = noFigures();
+    if (scenario === undefined) return figures;
+    for (let seed = 1; seed <= runs && figures.broken.length === 0; seed += 1)
+      add(figures, await this.#playOne({ ...scenario, seed }, {}, found?.name));
+    return { ...figures, broken: figures.broken.map((one) => ({ ...one, seed: scenario.seed })) };
+  }
+
   /** The smallest schedule that still fails, and its trace. */
   async explain(seed: number, name: string | undefined, { without }: Counting = {}): Promise<string[]> {
     trackUsage(without ?? null);
