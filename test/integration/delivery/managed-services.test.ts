@@ -298,7 +298,8 @@ describe('MySQL and MariaDB', () => {
     const create = (name: string): string[] => [
       `create database ${name}`,
       `create table ${name}.outbox ${OUTBOX_COLUMNS}`,
-      `insert into ${name}.outbox values (1, 'a', '{}')`,
+      // A snapshot would stop at one key with rows in two tables, whose order is unknown.
+      `insert into ${name}.outbox values (1, '${name}', '{}')`,
     ];
     await runSql(
       cloudSql.url,

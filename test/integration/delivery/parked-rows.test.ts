@@ -298,7 +298,9 @@ test('after a corrected payload mapping, a gap does not make delivered rows look
   await s.insert({ 3: { order: 'a', data: 3 } });
   await using stopped = s.define(source);
   await stopped.offset.set('now');
-  expect(await stopped.verify()).toMatchObject({ missingRows: [{ id: '3' }], risks: [] });
+  // No row can be compared with a record under the new mapping, so nothing rules out reused ids.
+  const risks = [expect.stringContaining('Ids may have been reused')];
+  expect(await stopped.verify()).toMatchObject({ missingRows: [{ id: '3' }], risks });
 });
 
 test('an automatic repair parks the bad rows of a gap, and delivers the others', async () => {
