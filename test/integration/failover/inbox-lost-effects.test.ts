@@ -27,7 +27,7 @@ async function stopOf(pipeline: Pipeline): Promise<StrandlineError> {
 async function replayAsTold(shop: Shop, { remedy }: StrandlineError): Promise<void> {
   const [, time = ''] = /strandline replay --from ([\w:.-]+Z)/.exec(remedy) ?? [];
   const replay = await shop.define().replay({ from: { time } });
-  expect(await replay.finished).toMatchObject({ complete: true });
+  expect(await replay.finished).toMatchObject({ complete: true, omissions: [] });
 }
 
 async function acceptAsTold(db: InboxDatabase, { remedy }: StrandlineError): Promise<void> {
