@@ -46,7 +46,10 @@ export abstract class DatabaseHost implements AsyncDisposable {
   }
 
   appUrl(database: string): string {
-    return Object.assign(new URL(this.adminUrl(database)), APP).href;
+    const url = Object.assign(new URL(this.adminUrl(database)), APP);
+    // The upgrade step for a pool without TLS. It matters once a restart has emptied the server's cache of logins.
+    if (this.kind === 'mysql') url.searchParams.set('allowPublicKeyRetrieval', 'true');
+    return url.href;
   }
 
   /** Runs each statement as the superuser, in its own transaction, and returns the rows of the last. */
