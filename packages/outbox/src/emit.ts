@@ -66,12 +66,18 @@ export async function emitEvent<Schemas extends EventSchemas | undefined = undef
   const content = `{${fields.join(',')}}`;
   const escaped = content.replaceAll(/[\u0080-\uffff]/g, jsonEscape);
   const place = placeOf(executor);
+  const text = (index: number): string => `cast(${place(index)} as text)`;
   // The source reads a message as UTF-8, but accepts only ASCII in an EUC database.
-  const forEuc = `case when getdatabaseencoding() like 'EUC%' then cast(${place(2)} as text) end`;
-  const bytes = `convert_to(coalesce(${forEuc}, cast(${place(3)} as text)), 'UTF8')`;
+  const [chosen, contents] =
+    escaped === content
+      ? [text(2), [content]]
+      : [
+          `case when getdatabaseencoding() like 'EUC%' then ${text(2)} else ${text(3)} end`,
+          [escaped, content],
+        ];
   // As text: some libraries have no type for an LSN.
-  const sql = `select pg_logical_emit_message(true, cast(${place(1)} as text), ${bytes})::text as lsn`;
-  await executor.run(sql, [prefix, escaped === content ? null : escaped, content]);
+  const sql = `select pg_logical_emit_message(true, ${text(1)}, convert_to(${chosen}, 'UTF8'))::text as lsn`;
+  await executor.run(sql, [prefix, ...contents]);
   return id;
 }
 

@@ -249,5 +249,10 @@ describe('wrong calls', () => {
       'shop',
       `{"id":"${id}","key":"k","type":"t","payload":{"a":[1]}}`,
     ]);
+    await emit({ id: '1', payload: { a: 'é😀' } }, { prefix: 'shop', trace: false }, executor);
+    expect(executor.statements[1]?.params.slice(1)).toEqual([
+      String.raw`{"id":"1","key":"k","type":"t","payload":{"a":"\u00e9\ud83d\ude00"}}`,
+      '{"id":"1","key":"k","type":"t","payload":{"a":"é😀"}}',
+    ]);
   });
 });

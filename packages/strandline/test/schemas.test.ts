@@ -101,7 +101,7 @@ test('every writer and the test helpers leave out an unset field', async () => {
   expect(executor.run.mock.calls.map(([, params]) => params.slice(-2))).toEqual([
     ['{}', '{}'],
     ['{}', '{}'],
-    [null, expect.stringContaining('"payload":{},"headers":{}}')],
+    ['shop', expect.stringContaining('"payload":{},"headers":{}}')],
   ]);
   const { handled } = await runPipeline({ handle: ({ payload }) => Paid.parse(payload) }, [event]);
   expect(handled).toMatchObject([{ payloadText: '{}', headersText: '{}' }]);
