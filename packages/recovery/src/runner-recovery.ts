@@ -175,7 +175,11 @@ export class OwnerRecovery implements RunnerRecovery {
     const { config, signal } = this.#runner;
     const lists = this.#lists;
     let recorder: HistoryRecorder | undefined;
-    const partsOf = (owned: OwnedHistory, notes: HistoryNotes): ReuseCheckParts | undefined =>
+    const partsOf = (
+      owned: OwnedHistory,
+      notes: HistoryNotes,
+      firstSpan: number,
+    ): ReuseCheckParts | undefined =>
       lists &&
       config.history && {
         pipeline: config.name,
@@ -186,17 +190,18 @@ export class OwnerRecovery implements RunnerRecovery {
         stream,
         seen: owned.ids,
         spans: () => owned.spans,
+        firstSpan,
         unwritten: (wanted) => recorder?.unwritten(wanted) ?? [],
       };
-    const history = await openHistory(config, stream, earlier, async (owned, notes) => {
-      const parts = partsOf(owned, notes);
+    const history = await openHistory(config, stream, earlier, async (owned, notes, firstSpan) => {
+      const parts = partsOf(owned, notes, firstSpan);
       if (parts === undefined) return;
       await restoreAnswers(parts);
       await checkLetters(config, parts, signal);
     });
     this.#history = history;
     if (history === null) return null;
-    const parts = partsOf(history.owned, history.notes);
+    const parts = partsOf(history.owned, history.notes, history.firstSpan);
     const rebuilt =
       this.#lists && new RebuiltEvents(this.#lists, config.name, (a, b) => stream.compare(a, b));
     return {

@@ -44,6 +44,8 @@ import { TableWriter } from './table-writer.js';
 export interface OpenedHistory {
   readonly owned: OwnedHistory;
   readonly writer: LogWriter | TableWriter;
+  /** The id of the span that has the watermark. */
+  readonly firstSpan: number;
   /** As they were at the claim. */
   readonly notes: HistoryNotes;
   /** Whether the history reached the watermark already, even if that part has expired. */
@@ -103,7 +105,7 @@ export async function openHistory(
   config: PipelineConfig,
   stream: SourceStream,
   earlier: EarlierLog,
-  atBreak?: (owned: OwnedHistory, notes: HistoryNotes) => Promise<void>,
+  atBreak?: (owned: OwnedHistory, notes: HistoryNotes, firstSpan: number) => Promise<void>,
 ): Promise<OpenedHistory | null> {
   if (config.history === undefined) return null;
   const { epoch, watermark } = stream.offset;
@@ -142,7 +144,7 @@ export async function openHistory(
     at.kind === 'log' && found !== undefined && isSameServer(found.identity, stream.identity);
   const continues = found !== undefined || wasRecorded;
   if (isCommitted && !continues) owned.ids.noteUnrecorded();
-  if (!isUnbroken || !hasCheckedLetters(found)) await atBreak?.(owned, notes);
+  if (!isUnbroken || !hasCheckedLetters(found)) await atBreak?.(owned, notes, span.id);
   owned.ids.noteChecked();
   await keepNotes(config, notes, owned.spans, found === undefined ? span : null, stream, wasRecorded);
   if (found === undefined) await owned.save([span]);
@@ -151,7 +153,7 @@ export async function openHistory(
       ? new LogWriter(owned, watermark, compare, notes.serverSince(stream.identity))
       : new TableWriter(owned, span, compare);
   const historyMark = writer instanceof LogWriter ? writer.mark(watermark) : '';
-  return { owned, writer, notes, historyMark, continues };
+  return { owned, writer, firstSpan: span.id, notes, historyMark, continues };
 }
 
 /** Records the mapping, and the facts that the spans no longer show once they expire: the servers, the origin, a move, and a gap. */

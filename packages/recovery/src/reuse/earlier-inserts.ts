@@ -24,7 +24,7 @@ import { changedChecksumOf, entryOf, pairOf, wasUndeliverable } from '../history
 import { isVoid } from '../history/generations.js';
 import type { GapNote, HistoryNotes } from '../history/notes.js';
 import { ExpiredIds, tableOfId } from '../history/seen-ids.js';
-import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans, reachesLog } from '../history/spans.js';
+import { beforeExpiry, hasExpired, isCut, isLogSpan, logSpans } from '../history/spans.js';
 import { firstItems } from '../ledger/ledger.js';
 import { GAP, INSERTS, REUSE, REUSED_UP_TO, type Insert } from '../ledger/records.js';
 import { integerOf } from '../support/id-runs.js';
@@ -38,6 +38,8 @@ export interface Records {
   readonly notes: HistoryNotes;
   readonly stream: SourceStream;
   spans(): readonly HistorySpan[];
+  /** The id of the span that the session began in. A replay has none. */
+  readonly firstSpan?: number | undefined;
   /** The entries with these ids that the session has yet to write. */
   unwritten(ids: ReadonlySet<string>): readonly HistoryEntry[];
 }
@@ -106,7 +108,7 @@ export async function earlierInserts(
     const own = [
       ...(await Promise.all(entries.filter(counts).map((entry) => recordedInsert(records, entry, event)))),
       ...(unwritten.get(id) ?? [])
-        .filter((entry) => counts(entry) && !entries.some((one) => isReadAgain(entry, one, records.spans())))
+        .filter((entry) => counts(entry) && !entries.some((one) => isReadAgain(entry, one, records)))
         .map((entry) => insertOf(entry, serverIn(stream))),
     ];
     const kept = stored.get(nameOf(event)) ?? [];
@@ -136,7 +138,7 @@ export async function earlierInserts(
     if (isSuspect && isFromTable(event) && !isLogPosition(event.position) && !isUndeliverable(event))
       for (const [index, one] of inserts.entries())
         if (fitsManyRows(one)) inserts[index] = { ...one, isGone: true };
-    const readBefore = entries.find((entry) => isReadAgain(event, entry, records.spans()));
+    const readBefore = entries.find((entry) => isReadAgain(event, entry, records));
     // The row may have been updated since its repair has compared it with the history.
     const hasFitted = recorded.has(id) && plan?.hasNoReuse === true;
     const vouched =
@@ -249,12 +251,13 @@ async function contentOf(
 function isReadAgain(
   row: Pick<OutboxEvent, 'key' | 'position'>,
   entry: RecordedEntry,
-  spans: readonly HistorySpan[],
+  { firstSpan }: Records,
 ): boolean {
   const [was, is] = [decodePosition(entry.position), decodePosition(row.position)];
   if (was.kind === 'repair' && is.kind === 'repair') return was.plan === is.plan && was.row === is.row;
-  const isUnfinished = spans.some((span) => span.id === entry.span && !reachesLog(span));
-  return was.kind === 'snapshot' && is.kind === 'snapshot' && isUnfinished && entry.key === row.key;
+  // The span may have all its rows already, because a slow key can keep the offset in the snapshot.
+  const isResumed = entry.span === firstSpan;
+  return was.kind === 'snapshot' && is.kind === 'snapshot' && isResumed && entry.key === row.key;
 }
 
 function planNoteOf({ position }: OutboxEvent, notes: HistoryNotes): GapNote | undefined {
