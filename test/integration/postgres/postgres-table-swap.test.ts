@@ -1,5 +1,5 @@
 import { startPostgres, type PostgresServer } from '@strandline/servers';
-import { STOCK, waitUntil } from '@strandline/test-kit';
+import { STOCK } from '@strandline/test-kit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Deployment, PARTITIONED, PLAIN, row } from '../shared/postgres-deployment.js';
 import { runbookCommands } from '../shared/runbook.js';
@@ -73,8 +73,9 @@ test('a row in the old table after the swap is no gap', async () => {
   await app.startWithRow();
   await app.stop();
   await app.sql(`${PREPARE}; ${PUBLISH}; ${RENAME}`, row(2).replace('outbox', 'outbox_old'), row(3));
+  await app.sql(`grant select on outbox to ${app.name}`);
   await app.start();
-  await waitUntil('the row in the new table is handled', () => app.ids.includes(3));
+  await app.delivers(1, 3);
 });
 
 test.each([

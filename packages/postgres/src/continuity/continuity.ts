@@ -92,7 +92,9 @@ export async function checkContinuity(
       if (await audit(session, request, { ...from, identity, lsn }, access, onGap))
         auditedTo = await flushedEnd(session.sql);
   };
-  await check(history.lsn < auditedTo ? altered : from.identity, history.lsn);
+  // A replaced table is audited in any case. Only the true version shows that the former one was published throughout.
+  const isAudited = wasReplaced(from, session) && session.outboxes === null;
+  await check(history.lsn < auditedTo && !isAudited ? altered : from.identity, history.lsn);
   const exceptions = session.allowsExceptions ? await settledExceptions(session, request, access) : null;
   if (exceptions !== null && exceptions.hidden > 0) {
     // A removed exception is a change that the fingerprint lacks. The log before the fingerprint was taken has been

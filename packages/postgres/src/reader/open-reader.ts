@@ -100,7 +100,8 @@ function identityAt(from: LogStart, isOffset: boolean, session: CheckedSession):
   if (isOffset) return from.identity;
   // A bare position comes with the current identity, which does not prove that the publication was the same then.
   const { publicationVersion, auditedTo: _, ...rest } = from.identity;
-  return publicationVersion === session.identity.publicationVersion ? rest : from.identity;
+  const { tableOid, publicationVersion: current } = session.identity;
+  return publicationVersion === current && (rest['tableOid'] ?? tableOid) === tableOid ? rest : from.identity;
 }
 
 function isAfter(from: LogStart): from is Extract<LogStart, { readonly after: string }> {
