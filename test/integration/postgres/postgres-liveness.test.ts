@@ -69,11 +69,12 @@ describe('a half-open connection to Postgres is replaced', () => {
     expect(run.history.ids('started').length).toBe(1);
   });
 
+  // The first connection after a loss only checks where the address leads.
   test.each([
-    ['the SQL session before its first answer', { connection: 1, chunks: 3 }],
-    ['the SQL session between two answers', { connection: 1, chunks: 6 }],
-    ['the session that identifies the server', { connection: 2, chunks: 3 }],
-    ['the replication session before the stream starts', { connection: 3, chunks: 3 }],
+    ['the SQL session before its first answer', { connection: 2, chunks: 3 }],
+    ['the SQL session between two answers', { connection: 2, chunks: 6 }],
+    ['the session that identifies the server', { connection: 3, chunks: 3 }],
+    ['the replication session before the stream starts', { connection: 4, chunks: 3 }],
   ])('when a new connection hangs during its setup: %s', async (_, freeze) => {
     await using db = await testDatabase();
     await createOutbox(db);

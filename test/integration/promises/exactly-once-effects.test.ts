@@ -9,6 +9,7 @@ import {
   testRandom,
 } from '@strandline/test-kit';
 import { describe, expect, test } from 'vitest';
+import { impatientStore } from './impatient-store.js';
 
 /** Less than what a process gets done while it is killed again and again. */
 const LOAD = { linger: 60 };
@@ -82,6 +83,7 @@ describe.each(databaseKinds)('%s: what a handler does by an inbox takes effect o
           tuning: { retry },
           behaviour: { delay: 20, jitter: true },
           effects: outbox.url,
+          letters: impatientStore(outbox.url),
         });
         const { history } = runs;
         const sessions = outbox.sessionsOf('resumed');

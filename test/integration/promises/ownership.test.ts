@@ -14,7 +14,6 @@ import {
 } from '@strandline/test-kit';
 import {
   deadLetters,
-  type DeadLettersOptions,
   type DeadLetterStore,
   type HandlerContext,
   type OutboxEvent,
@@ -22,6 +21,7 @@ import {
 } from 'strandline';
 import { OwnershipLostError } from 'strandline/adapter';
 import { describe, expect, test } from 'vitest';
+import { impatientStore } from './impatient-store.js';
 import { Pipelines } from '../shared/pipelines.js';
 
 /** The handler of one process. It records its calls, and each key that had two calls at once. */
@@ -55,15 +55,6 @@ class Process {
 
 function runs(pipeline: Pipeline): () => boolean {
   return () => pipeline.status().state === 'running';
-}
-
-/** The default SQL store, with timeouts as short as those of the sources below. */
-function impatientStore(outboxUrl: string): DeadLettersOptions {
-  const url = asReader(outboxUrl);
-  const place = url.startsWith('postgres')
-    ? { postgres: { url }, schema: 'strandline' }
-    : { mysql: { url }, schema: `strandline_${new URL(url).pathname.slice(1)}` };
-  return { ...place, connectTimeout: 1_000, statementTimeout: 2_000 };
 }
 
 function storeBehind(proxy: TcpProxy): DeadLetterStore {
@@ -127,7 +118,6 @@ describe.each(sourceKinds)('%s: a former owner that was paused during a takeover
       name: 'stopped',
       tuning: { concurrency: 4, retry: { initialDelay: 5, maxDelay: 50, attempts: 1_000 } },
       behaviour: { delay: 10, failRate: 0.1 },
-      // An owner that is paused inside a transaction keeps its lock in the store for three times `statementTimeout`.
       letters: impatientStore(outbox.url),
     });
     const owner = await pipelines.start();
