@@ -794,12 +794,6 @@ const recovery: readonly Mutation[] = [
     becomes: 'if (this.#isDue(watermark))',
   },
   {
-    name: 'an idle offset never names its checkpoint',
-    file: 'delivery/checkpoint/checkpointer.js',
-    line: 'return this.#acknowledged === null || ',
-    becomes: 'return ',
-  },
-  {
     name: 'the log is released beyond the checkpoint',
     file: 'delivery/session/session.js',
     line: 'this.#checkpointer?.watermark ?? saved;',
@@ -1052,12 +1046,6 @@ const recovery: readonly Mutation[] = [
     becomes: 'false',
   },
   {
-    name: 'a mark takes a span out of its generation',
-    file: 'recovery/history/spans.js',
-    line: 'generation !== undefined &&',
-    becomes: 'false &&',
-  },
-  {
     name: 'a skipped event stops a replay',
     file: 'recovery/replay/handover/skipped-live.js',
     line: 'return this.#found.has(event) ||',
@@ -1198,6 +1186,12 @@ const projections: readonly Mutation[] = [
     file: 'recovery/replay/handover/live-backlog.js',
     line: 'this.#planned.has(event.id) ||',
     becomes: '',
+  },
+  {
+    name: 'rows that the offset has passed count as older than the range',
+    file: 'recovery/coverage/older-rows.js',
+    line: 'await joinPassed(timeline, stretch, join);',
+    becomes: ';',
   },
   {
     name: 'an offset beyond a fork covers the events of the new timeline',

@@ -6,6 +6,7 @@ import {
   type Source,
 } from '@strandline/core';
 import {
+  inLog,
   isLogPosition,
   overlay,
   PipelineError,
@@ -16,11 +17,11 @@ import { applyBoundaries } from '../history/boundaries.js';
 import { listsOf } from '../history/notes.js';
 import { openUpTo } from '../history/open-log.js';
 import { rowsWithIds } from '../history/recorded-rows.js';
-import { entriesOf } from '../history/stretches.js';
+import { entriesOf, type Stretch } from '../history/stretches.js';
 import { Timeline } from '../history/timeline.js';
 import { IdJoin } from '../support/id-join.js';
 import { searchRows } from '../support/search-rows.js';
-import { readUnreadIds } from '../repair/unread-ids.js';
+import { readIds, readUnreadIds } from '../repair/unread-ids.js';
 import { RecentEntries, RowOrder } from './row-order.js';
 import { stretchesOf } from './divide.js';
 import { excludedIds } from './first-rows.js';
@@ -111,6 +112,7 @@ async function joinRows(
       const timeline = await Timeline.read(request, state);
       const recent = new RecentEntries();
       for (const stretch of stretchesOf(timeline, { after, until })) {
+        if (stretch.step === null) await joinPassed(timeline, stretch, join);
         for await (const entries of entriesOf(timeline, stretch, { content: false })) {
           await join.addKnown(
             'delivered',
@@ -125,6 +127,19 @@ async function joinRows(
     },
   });
   return found;
+}
+
+/**
+ * Adds the ids of a stretch that the history lacks, as far as the offset has passed it. The replay takes those events from the log, and
+ * would repeat them if they also counted as older rows.
+ */
+async function joinPassed(timeline: Timeline, { after, through }: Stretch, join: IdJoin): Promise<void> {
+  const { offset, compare, request } = timeline;
+  const passed = offset === null ? after : inLog(offset).watermark;
+  if (!timeline.isInLog(after) || !isLogPosition(passed) || compare(after, passed) >= 0) return;
+  const end = compare(passed, through) < 0 ? passed : through;
+  const reader = await timeline.openLog(after, end);
+  await readIds(reader, end, (ids) => join.addKnown('pending', ids), request.opening.signal);
 }
 
 async function readRows(

@@ -88,12 +88,14 @@ export const FOUND_OPERATORS: Readonly<Record<string, RebuildScenario>> = {
   'the hook fails after it has cleared': schedule(ROWS, [
     rebuild(1_000, 'all', interrupted('hook', 'repeat')),
   ]),
-  'a rebuild of all keys completed although it was released': withKilledRelease(ROWS, [
-    rebuild(1_000, 'all', interrupted('release', 'repeat')),
-  ]),
-  'a rebuild of one key completed although it was released': withKilledRelease(ROWS, [
-    rebuild(1_000, { key: 'a' }, interrupted('release', 'repeat')),
-  ]),
+  'a rebuild of all keys completed although it was released': {
+    ...withKilledRelease(ROWS, [rebuild(1_000, 'all', interrupted('release', 'repeat'))]),
+    missesRun: true,
+  },
+  'a rebuild of one key completed although it was released': {
+    ...withKilledRelease(ROWS, [rebuild(1_000, { key: 'a' }, interrupted('release', 'repeat'))]),
+    missesRun: true,
+  },
   'a released rebuild through a named handler resumed, and completed without an event': withKilledRelease(
     [...ROWS, commit(4_000, 'a')],
     [rebuild(1_000, 'all', { ...interrupted('release', 'abandon'), handler: 'named' })],

@@ -37,7 +37,6 @@ const SEEDS_WITH_LOSSES: Readonly<Record<string, number>> = {
   'the unhandled events of lost commits passed for deleted rows at the next lost log': 675_000_577,
   'a repair repeated a rebuilt event that a crashed owner had settled after its checkpoint': 13,
   'pruning deleted the rows of a half rebuilt key': 301,
-  'a rebuild took the events of a new timeline for handled, because the offset was beyond the fork': 925,
   'a rebuild waited for an end that a failover had lost': 1269,
   'a rebuild and a repair waited for each other': 1877,
   'a repair repeated a discarded event behind those that a rebuild had delivered': 2465,
@@ -80,7 +79,42 @@ const PRUNED: Omit<RebuildScenario, 'steps'> = {
   pruneDelay: 1_000,
 };
 
+/**
+ * While the owner is down, a failover loses the commits of the last `lag` milliseconds. Two rows commit, and a rebuild begins.
+ *
+ * @param earlier by time, the keys of the commits before the failover
+ */
+function forkBehindOffset(
+  log: 'slot' | 'binlog',
+  lag: number,
+  earlier: Record<number, string>,
+): RebuildScenario {
+  return {
+    seed: 309,
+    setup: { ...PLAIN_SETUP, log, onGap: 'repair' },
+    handlers: PRUNED.handlers,
+    commits: Object.entries({ ...earlier, 3355: 'a', 3400: 'b' }).map(([at, keys]) => ({
+      at: Number(at),
+      rows: keys.split('').map((key) => ({ key, fate: 'ok' })),
+    })),
+    faults: [],
+    commands: [],
+    steps: [
+      { at: 2_500, kind: 'crash', down: 12_000 },
+      { at: 3_000, kind: 'failover', lag, down: 0 },
+      { ...killedRebuild(4_000), interruption: null },
+    ],
+  };
+}
+
 const SCHEDULES: Readonly<Record<string, RebuildScenario>> = {
+  'a rebuild took the rows that the offset had passed from both the table and the log': forkBehindOffset(
+    'binlog',
+    3_012,
+    { 305: 'ab', 1000: 'a', 1100: 'b', 1200: 'a' },
+  ),
+  'a rebuild took the events of a new timeline for handled, because the offset was beyond the fork':
+    forkBehindOffset('slot', 2_300, { 0: 'ab', 1000: '', 1100: '', 1200: '' }),
   'a key is discarded while its dead letters run, and then rebuilt': {
     ...PRUNED,
     setup: { ...PLAIN_SETUP, log: 'slot', slowest: 400 },

@@ -1,9 +1,11 @@
+import { NAMED_HANDLERS } from '@strandline/delivery';
+import { PIPELINE } from '../../recovery/oracle.js';
 import { COMMAND_TIMEOUT, type Process } from '../../recovery/process.js';
 import { KEYS } from '../../recovery/scenario.js';
 import type { Supervisor } from '../supervisor.js';
 import { Job } from './job.js';
 import { DEFAULT_NAME } from './request.js';
-import type { Command } from './scenario.js';
+import type { Command, RebuildScenario } from './scenario.js';
 import { isOrdered } from './table.js';
 import type { RebuildWorld } from './world.js';
 
@@ -26,9 +28,11 @@ export class HalfRebuilt {
   /** The run that was abandoned last. */
   #name = DEFAULT_NAME;
   #killsRelease: boolean;
+  readonly #missesRun: boolean;
 
-  constructor(stage: RebuildWorld, killsRelease: boolean) {
+  constructor(stage: RebuildWorld, { killsRelease = false, missesRun = false }: RebuildScenario) {
     this.#killsRelease = killsRelease;
+    this.#missesRun = missesRun;
     this.#stage = stage;
   }
 
@@ -46,6 +50,7 @@ export class HalfRebuilt {
     this.#name = name;
     const holds = await stage.holds();
     const held = KEYS.filter((key) => holds.includes(entry) || holds.includes(`${entry}:${key}`));
+    if (this.#missesRun) await this.#expireReports();
     const release = stage.application.define('release');
     const ends: Promise<unknown>[] = [
       stage.world.runIn(release, COMMAND_TIMEOUT, ({ control }) => control.release(entry)),
@@ -54,6 +59,12 @@ export class HalfRebuilt {
     this.#killsRelease = false;
     await Promise.race(ends);
     await this.left(name, held);
+  }
+
+  async #expireReports(): Promise<void> {
+    const [{ store, offsets }, name] = [this.#stage.world, PIPELINE + NAMED_HANDLERS];
+    for (const register of [store.state().instances, offsets.store.instances])
+      for (const { id } of await register.list(name)) await register.leave(name, id);
   }
 
   async #killOnceReleased(name: string, process: Process): Promise<void> {

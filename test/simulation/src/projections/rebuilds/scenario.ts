@@ -97,6 +97,8 @@ export interface RebuildScenario extends RecoveryScenario {
   readonly steps: readonly Scheduled<Step>[];
   /** The first command that abandons a run is killed once it has released the keys, so the run's progress stays. */
   readonly killsRelease?: boolean;
+  /** The run's report has expired by then, as after a stall, so the command releases the keys without waiting for the run. */
+  readonly missesRun?: boolean;
   /** Set if the owner prunes: the milliseconds between its rounds. */
   readonly pruneEvery?: number;
   /** Milliseconds that the check before a deletion takes, and then the deletion. */

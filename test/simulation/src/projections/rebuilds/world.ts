@@ -78,7 +78,7 @@ export class RebuildWorld implements Facts {
     this.#scenario = scenario;
     this.clock = this.world.clock;
     this.chance = this.world.chance;
-    this.halfRebuilt = new HalfRebuilt(this, scenario.killsRelease === true);
+    this.halfRebuilt = new HalfRebuilt(this, scenario);
     this.application = new Application(this.world, scenario, this);
   }
 

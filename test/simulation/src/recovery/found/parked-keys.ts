@@ -574,13 +574,13 @@ export const parkedKeys: readonly Found[] = [
   {
     name: 'a repair that resumed at its checkpoint stored dead letters again behind its later row',
     scenario: scenario(
-      911628,
+      39,
       { log: 'slot', oldRows: 2, standby: true },
       {
         commits: [
           commit(720, 'c'),
           {
-            at: 1674,
+            at: 1664,
             rows: [
               { key: 'c', fate: 'poison' },
               { key: 'c', fate: 'ok' },
@@ -590,12 +590,12 @@ export const parkedKeys: readonly Found[] = [
           commit(1762, 'c'),
         ],
         faults: [
-          { at: 1743, kind: 'lose log', down: 50 },
-          { at: 1754, kind: 'failover', down: 50, lag: 1744 },
-          { at: 2333, kind: 'restore store', down: 0, lag: 150 },
+          { at: 1733, kind: 'lose log', down: 50 },
+          { at: 1754, kind: 'failover', down: 50, lag: 1753 },
+          { at: 2335, kind: 'restore store', down: 0, lag: 126 },
         ],
         commands: [
-          { at: 28, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
+          { at: 48, kind: 'replay', from: 'earliest', key: null, option: 'fromTable', killAfter: null },
         ],
       },
     ),
