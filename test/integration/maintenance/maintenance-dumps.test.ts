@@ -86,6 +86,7 @@ describe('pg_dump after init and a run', () => {
       'alter table outbox owner to app; alter table orders owner to app',
       'alter table orders enable row level security; alter role backup bypassrls',
       'grant select on outbox, orders to backup, tenant; grant select on outbox to partial',
+      'grant select on outbox_id_seq to backup',
     );
     await using service = new Service('third', 'third_pipeline', root);
     await service.init();

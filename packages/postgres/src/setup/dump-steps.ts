@@ -1,5 +1,5 @@
-import { DEAD_LETTER_SCHEMA, optional, type Choice, type Step } from '@strandline/source-kit/setup';
-import { quoteName, quoteTable } from '@strandline/sql';
+import { COUNTER, DEAD_LETTER_SCHEMA, optional, type Choice, type Step } from '@strandline/source-kit/setup';
+import { doBlock, postgresLiteral, printableSql, quoteName, quoteTable } from '@strandline/sql';
 import type { DumpRole } from '../catalog/dump-roles.js';
 import type { StoreRole } from '../catalog/privileges.js';
 import { ownerOf, SESSION, step, superuser, type StepRole } from './executors.js';
@@ -18,7 +18,18 @@ export function outboxDumpSteps(needs: Needs, { table, create }: Choice): Step[]
   const [found] = needs.tables;
   if (!create || found === undefined || found.exists) return [];
   const readers = needs.dumpRoles.filter(({ name }) => name !== found.owner.login);
-  return grant(readers, `grant select on ${quoteTable(table)}`, ownerOf('schema', found.owner));
+  const sequence = `pg_get_serial_sequence(${postgresLiteral(quoteTable(table))}, '${COUNTER}')`;
+  const onSequence = (names: string): string =>
+    printableSql(
+      doBlock(
+        `begin execute concat('grant select on ', ${sequence}, ${postgresLiteral(` to ${names}`)}); end`,
+      ),
+    );
+  const owner = ownerOf('schema', found.owner);
+  return [
+    ...grant(readers, `grant select on ${quoteTable(table)}`, owner),
+    ...forReaders(readers, onSequence, owner),
+  ];
 }
 
 /**
@@ -57,8 +68,16 @@ export function storeDumpSteps(
 }
 
 function grant(readers: readonly DumpRole[], statement: string, executor: StepRole): Step[] {
+  return forReaders(readers, (names) => `${statement} to ${names}`, executor);
+}
+
+function forReaders(
+  readers: readonly DumpRole[],
+  statement: (names: string) => string,
+  executor: StepRole,
+): Step[] {
   if (readers.length === 0) return [];
   const names = readers.map(({ name }) => quoteName(name)).join(', ');
   const why = `Without this, a pg_dump by ${names} is refused.`;
-  return [optional(step(`${statement} to ${names};`, why, executor))];
+  return [optional(step(`${statement(names)};`, why, executor))];
 }
