@@ -135,6 +135,7 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
 
   test('a trigger that was created while the log is read is known too', async () => {
     await using db = await ownDatabase(kind);
+    await db.pool.query(`GRANT SELECT, TRIGGER, SHOW VIEW, EXECUTE ON *.* TO ${readerOf(db.name)}`);
     await db.pool.query('CREATE TABLE orders (n int)');
     await using follower = await Follower.start(db.url);
     await insert(db.pool, 'before');
@@ -150,6 +151,7 @@ describe.each(bothKinds)('a change of the outbox that was logged as a statement:
 
   test('a procedure that comes to write the outbox only later is followed from what calls it', async () => {
     await using db = await ownDatabase(kind);
+    await db.pool.query(`GRANT SELECT, TRIGGER, SHOW VIEW, EXECUTE ON *.* TO ${readerOf(db.name)}`);
     await withSettings(db, ['SET GLOBAL log_bin_trust_function_creators = ON'], async (session) => {
       await session.query('CREATE TABLE orders (n int)');
       await session.query('CREATE PROCEDURE put() DO 1');
