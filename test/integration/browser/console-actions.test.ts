@@ -214,7 +214,8 @@ describe('the console', () => {
   });
 
   test('shows that a page is loading, and says in words that a key is empty', async () => {
-    await using opened = await open('letters');
+    // A page that has had its answer is not loading.
+    await using opened = await open('keys');
     const { page } = opened;
     await page.route(/\/orders\/(letters|key)\?/, () => undefined);
     for (const hash of ['letters?state=waiting', 'key?key=any']) {

@@ -116,8 +116,10 @@ describe.each(['postgres', 'mysql', 'mariadb'] as const)('on %s', (kind) => {
     await using proxy = await TcpProxy.start(outbox.project.url);
     const slow = gate();
     try {
-      await outbox.pipeline({ ...QUICK, url: proxy.url, start: 'snapshot' }, () => slow.promise).start();
-      await waitUntil('the snapshot has begun', () => outbox.handled.length > 0);
+      const pipeline = outbox.pipeline({ ...QUICK, url: proxy.url, start: 'snapshot' }, () => slow.promise);
+      await pipeline.start();
+      // Until then a fetch can outlast the short silenceTimeout, and the snapshot is opened again.
+      await waitUntil('the window is full', () => pipeline.status().paused === 'window');
       await watchFor(LONGER_THAN_LEASE, 'the snapshot is open', () => isLocked(outbox));
       proxy.freeze();
       proxy.freezeNewOnes();
