@@ -126,6 +126,7 @@ export { keyDigest } from './telemetry/logger.js';
 export {
   byReplay,
   ENDED_REPLAY,
+  lastProcessOf,
   entryKey,
   NAMED_HANDLERS,
   REPLAY_PROCESS,

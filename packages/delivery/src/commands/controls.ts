@@ -3,11 +3,11 @@ import type { Intervention, InterventionOptions, SkipPlan } from '../session/int
 import { editControls, type Edit } from '../state/change-controls.js';
 import { withHalfRebuilt } from '../state/half-rebuilt.js';
 import {
-  ENDED_REPLAY,
   entryKey,
   halfRebuiltBy,
   NAMED_HANDLERS,
   replayHolds,
+  takenFromProcess,
   type ReplayHold,
 } from '../state/replay-holds.js';
 import { PipelineError, problemOf } from '../support/errors.js';
@@ -216,7 +216,7 @@ export class ControlOperations implements ControlClient {
       const entries = holdsNamed(key, read).map(({ entry }) => entry);
       checkSame(entries[0] ?? null, since, 'hold');
       const taken = new Set(entries);
-      const held = read.held.map((entry) => (taken.has(entry) ? { ...entry, by: ENDED_REPLAY } : entry));
+      const held = read.held.map((entry) => (taken.has(entry) ? takenFromProcess(entry) : entry));
       return { paused: read.paused, held };
     });
     await replayEnded(this.#context, hold.replay);

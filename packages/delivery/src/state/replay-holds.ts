@@ -21,6 +21,16 @@ export const REPLAY_PROCESS = 'replay process ';
 /** The `by` of a hold whose replay has ended unfinished. */
 export const ENDED_REPLAY = 'replay process (ended)';
 
+/** Takes the entry from its process, which makes that stop. The entry still names it, because its handler calls go on for a while. */
+export function takenFromProcess(entry: HeldKey): HeldKey {
+  return entry.by.startsWith(ENDED_REPLAY) ? entry : { ...entry, by: ENDED_REPLAY + entry.by };
+}
+
+/** The `by` of the process that may still be handling the entry's keys. */
+export function lastProcessOf({ by }: HeldKey): string {
+  return by.replace(ENDED_REPLAY, '');
+}
+
 /** The suffix of the pipeline's name under which rebuilds through a named handler keep their holds. */
 export const NAMED_HANDLERS = '#replay';
 
@@ -109,7 +119,7 @@ export function splitHolds(held: readonly HeldKey[]): {
       key,
       entry: entry.key,
       at: entry.at,
-      ...(entry.by === ENDED_REPLAY && !entry.note.includes('"automatic":true') && { stopped: true }),
+      ...(entry.by.startsWith(ENDED_REPLAY) && !entry.note.includes('"automatic":true') && { stopped: true }),
     })),
   };
 }

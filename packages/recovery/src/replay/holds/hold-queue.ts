@@ -1,5 +1,5 @@
 import type { HeldKey } from '@strandline/core';
-import { replayHoldOf, replayHolds, type ReplayHold } from '@strandline/delivery';
+import { lastProcessOf, replayHoldOf, replayHolds, type ReplayHold } from '@strandline/delivery';
 import { noteOf, withNote, withNotes } from '../request/hold-note.js';
 import type { ReplayRequest } from '../request/options.js';
 
@@ -52,7 +52,7 @@ export function joinQueue(
   const earlier = queue.filter((hold) => isSameReplay(hold.entry) || overlaps(hold, holder));
   return {
     held: [...held.filter((entry) => !isSameReplay(entry)), ...own],
-    earlier: earlier.map(({ entry }) => entry.by),
+    earlier: earlier.map(({ entry }) => lastProcessOf(entry)),
   };
 }
 
