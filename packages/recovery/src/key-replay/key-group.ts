@@ -130,6 +130,11 @@ export class KeyGroup implements Unit {
     // A key that may be half rebuilt has to be finished, however long it waits.
     const refused = new Set(held.filter((key) => request.mode === 'rebuild' && !inherited.has(key)));
     if (request.mode === 'replay' && !request.dryRun) announceHolds(this.#options, held);
+    // An inherited key comes here even if the plan has left it out, and its problem may have been solved since.
+    const shown = request.plan?.leftOut.filter(
+      ({ key, reason }) => inherited.has(key) && !reason.startsWith(NO_EVENTS),
+    );
+    const planned = new Map(shown?.map(({ key, reason }) => [key, reason]));
     for (const key of keys) {
       // An earlier attempt reported this key as incomplete and left it alone, but ended before it could release the
       // key.
@@ -137,9 +142,11 @@ export class KeyGroup implements Unit {
         this.#wanted.delete(key);
         continue;
       }
-      const reason = refused.has(key) ? HELD : (ranges.problemOf(key) ?? incomplete.get(key));
+      const reason = refused.has(key)
+        ? HELD
+        : (ranges.problemOf(key) ?? incomplete.get(key) ?? planned.get(key));
       if (reason === undefined) continue;
-      this.#report(key, reason, !request.allowIncomplete || refused.has(key));
+      this.#report(key, reason, !request.allowIncomplete || refused.has(key) || planned.has(key));
     }
   }
 
