@@ -34,6 +34,13 @@ export const projections = new Simulation<Scenario>({
       { name: 'a replay was killed after its end, and its events expired before the next', seed: 792004146 },
     ].map(({ name, seed }) => ({ name, scenario: projectionScenarioOf(seed) })),
     ...FOUND_REBUILDS,
+    ...Object.entries({
+      'a rebuild began beside one that a release had told to stop': 910695,
+      'the same with a rebuild of several keys': 910207,
+      'a held key was rebuilt although the plan had left it out': 910125,
+      'a rebuild of a key without events was killed': 910159,
+      'a repair handled a dead letter that a crashed owner had not saved': 910269,
+    }).map(([name, seed]) => ({ name, scenario: scenarioOf(seed) })),
     {
       name: 'a repair repeated a rebuilt event that two crashed owners had left unrecorded',
       scenario: withLosses(rebuildScenarioOf(793003981)),
@@ -91,18 +98,7 @@ export const projections = new Simulation<Scenario>({
       scenario: withSlowCommits(withLosses(withSharedTransactions(rebuildScenarioOf(9729)))),
     },
   ],
-  scenarioOf: (seed) => {
-    if (seed % 2 === 0) return projectionScenarioOf(seed);
-    const variants = [
-      seed % 5 === 2 && withRoutes,
-      isSharingSeed(seed) && withSharedTransactions,
-      seed % 4 === 1 && withLosses,
-      seed % 3 === 0 && withSlowCommits,
-      seed % 7 < 2 && withLateEvents,
-      [1, 2, 4, 6].includes(seed % 7) && withOperators,
-    ];
-    return variants.reduce((scenario, vary) => (vary ? vary(scenario) : scenario), rebuildScenarioOf(seed));
-  },
+  scenarioOf,
   worldOf: (scenario, trace) =>
     'handlers' in scenario ? new RebuildWorld(scenario, trace) : new ProjectionWorld(scenario, trace),
   figuresOf: ({ commits, steps }) => ({
@@ -117,3 +113,16 @@ export const projections = new Simulation<Scenario>({
   },
   ruleOf: (error) => error?.message.split(':')[0] ?? null,
 });
+
+function scenarioOf(seed: number): Scenario {
+  if (seed % 2 === 0) return projectionScenarioOf(seed);
+  const variants = [
+    seed % 5 === 2 && withRoutes,
+    isSharingSeed(seed) && withSharedTransactions,
+    seed % 4 === 1 && withLosses,
+    seed % 3 === 0 && withSlowCommits,
+    seed % 7 < 2 && withLateEvents,
+    [1, 2, 4, 6].includes(seed % 7) && withOperators,
+  ];
+  return variants.reduce((scenario, vary) => (vary ? vary(scenario) : scenario), rebuildScenarioOf(seed));
+}

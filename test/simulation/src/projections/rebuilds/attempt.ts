@@ -2,6 +2,7 @@ import type { Replay, ReplaySummary } from '@strandline/pipeline';
 import type { Pipeline } from '@strandline/pipeline/parsed';
 import type { Row } from '../../recovery/database.js';
 import type { Process } from '../../recovery/process.js';
+import { KEYS } from '../../recovery/scenario.js';
 import type { Outcome } from '../../recovery/world.js';
 import type { Interruption } from './scenario.js';
 import type { RebuildWorld } from './world.js';
@@ -57,6 +58,8 @@ export async function attempt(
         void (state.replay ?? pipeline).stop();
         return;
       }
+      // The next attempt cannot tell a key that never had events from one whose events have gone since.
+      if (KEYS.some((key) => !stage.rows.some((row) => row.key === key))) stage.halfRebuilt.expect();
       process.isDead = true;
       state.isKilled = true;
       world.clock.after(0, kill);

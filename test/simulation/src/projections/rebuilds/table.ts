@@ -101,7 +101,10 @@ export class Table {
       // A repair delivers the corrected row, and does not know the dead letter without a key for the same event. It stores
       // the key's later dead letters again behind that row, so that the key ends on its newest event.
       const isCorrected = entries.slice(first).some((entry) => !isOrdered(entry.row) && entry.row.n <= row.n);
-      const isParkedTwice = isCorrected && entries[first]?.by.replay === null && facts.isParkedUnsaved(row);
+      // A repair's process handles released dead letters, but ends before it has read their events from the log.
+      const isAheadOfLog = entries[first]?.by.process.name.startsWith('repair') === true;
+      const isParkedTwice =
+        (isCorrected || isAheadOfLog) && entries[first]?.by.replay === null && facts.isParkedUnsaved(row);
       const isExcused = exempt('repeatedSuffix', isUnsaved) || exempt('repeatedDeadLetter', isParkedTwice);
       if (!(mayRepeat && by.replay === null && isExcused))
         this.damage(row.key, 'an event takes effect twice', `${nameOf(row)} in ${by.process.name}`);
