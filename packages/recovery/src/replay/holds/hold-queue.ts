@@ -33,7 +33,7 @@ export interface Holder {
 /**
  * Puts the holder's entries at the end of the queue, in place of those of earlier attempts at the same replay.
  *
- * @returns the new list, and the processes that the holder must wait for; or `lost` if one of its entries was released
+ * @returns the new list, and the processes that the holder must wait for; or `lost` if one of its entries was released or taken
  */
 export function joinQueue(
   held: readonly HeldKey[],
@@ -44,6 +44,7 @@ export function joinQueue(
   const spoiledBy = spoilerOf(held.filter(isSameReplay));
   const own = withNotes(holder.entries.values(), { queued: true, spoiledBy });
   if (own.some(({ key, at }) => placedAt.get(key) !== at)) return 'lost';
+  if (held.some((entry) => entry.by !== holder.by && lastProcessOf(entry) === holder.by)) return 'lost';
   // Wait only for holds that are queued. If placed holds counted too, two replays that start together would wait for
   // each other.
   const queue = replayHolds({ held }).filter(({ entry }) => noteOf(entry)?.queued === true);
