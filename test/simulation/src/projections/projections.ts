@@ -40,6 +40,8 @@ export const projections = new Simulation<Scenario>({
       'a held key was rebuilt although the plan had left it out': 910125,
       'a rebuild of a key without events was killed': 910159,
       'a repair handled a dead letter that a crashed owner had not saved': 910269,
+      'a replay that was told to stop between two groups waited for itself': 930455,
+      'the printed command resumes a replay of one key': 930131,
     }).map(([name, seed]) => ({ name, scenario: scenarioOf(seed) })),
     {
       name: 'a repair repeated a rebuilt event that two crashed owners had left unrecorded',

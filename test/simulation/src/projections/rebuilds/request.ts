@@ -34,7 +34,7 @@ export function requestIn(message: string): Request | null {
     handler: valuesOf('--handler').includes('named') ? 'named' : 'live',
     partial: from === 'earliest' ? null : 'from',
     position: from,
-    keys: since === undefined ? (keys.length === 0 ? {} : { keys }) : { keysChangedSince: targetOf(since) },
+    keys: since === undefined ? keyOptionsOf(keys) : { keysChangedSince: targetOf(since) },
     restart: words.includes('--restart'),
     allowIncomplete: words.includes('--allow-incomplete'),
   };
@@ -43,4 +43,10 @@ export function requestIn(message: string): Request | null {
 function targetOf(text: string): LogTarget {
   if (text.startsWith('deploy-')) return { bookmark: text };
   return /^\d{4}-/.test(text) ? { time: text } : { position: text };
+}
+
+/** As the command line reads them. */
+function keyOptionsOf(keys: string[]): KeyOptions {
+  const [key, second] = keys;
+  return key === undefined ? {} : second === undefined ? { key } : { keys };
 }
