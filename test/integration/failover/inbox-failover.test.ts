@@ -3,7 +3,7 @@ import { startMariadb, startMysql, startPgBouncer, startPostgres } from '@strand
 import { databaseKinds, waitUntil } from '@strandline/test-kit';
 import type { Pool } from 'pg';
 import { deadLetters, DeferError, PermanentError, route, type Handler, type Pipeline } from 'strandline';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { HistoryStage } from '../shared/history-stage.js';
 import {
   context,
@@ -228,4 +228,18 @@ test('a changed server fails a replay, which has to be restarted', async () => {
     code: 'REPLAY_EFFECTS_LOST',
     remedy: expect.stringContaining('--restart') as string,
   });
+});
+
+test('a rebuild of all keys fails if its SQL store has changed its server, and keeps its hold', async () => {
+  await using stage = await HistoryStage.create('postgres');
+  await stage.deliver(['a']);
+  const store = stage.store();
+  // As after a failover whose former primary stays up, so that no connection breaks.
+  const server = vi.spyOn(store.checkpoints ?? expect.fail(), 'server');
+  const pipeline = stage.rebuildable({
+    deadLetters: store,
+    handle: () => void server.mockResolvedValue('another'),
+  });
+  await expect((await pipeline.rebuild()).finished).rejects.toMatchObject({ code: 'REPLAY_EFFECTS_LOST' });
+  expect((await pipeline.control.controls()).held).toHaveLength(1);
 });

@@ -157,7 +157,7 @@ export type PipelineErrorCode =
    */
   | 'REPLAY_HOOK'
   /**
-   * The inbox's database failed over or restarted during the replay. Start the replay again with `--restart`. If the message says that
+   * The inbox's database or the SQL store failed over or restarted during the replay. Start the replay again with `--restart`. If the message says that
    * other keys may have lost effects, rebuild all keys instead.
    */
   | 'REPLAY_EFFECTS_LOST'

@@ -1,5 +1,4 @@
-import type { Offset, Position, OperationCheckpoints } from '@strandline/core';
-import { checkpointsOf, PipelineError } from '@strandline/delivery';
+import type { Offset, Position } from '@strandline/core';
 import { v7 as uuidv7 } from 'uuid';
 import { pinWhileUnfinished } from '../history/pin.js';
 import { rebuildsLive, unmarkRebuilt } from '../replay/holds/half-rebuilt.js';
@@ -8,6 +7,7 @@ import type { ReplayPlan } from '../replay/request/plan.js';
 import { storedMode, withRange } from '../replay/request/range.js';
 import type { IncompleteKey, KeyCounts } from '../replay/report/replay.js';
 import type { Units, UnitsRequest } from '../replay/unit-loop.js';
+import { requireSameStore } from '../replay/work/same-store.js';
 import { nextGroupSize } from './group-size.js';
 import { KeyGroup, type KeyGroupOptions } from './key-group.js';
 import type { NameLock } from './name-lock.js';
@@ -174,19 +174,11 @@ export class KeyUnits implements Units {
    * restarted: the effects of the finished keys may then be lost.
    */
   readonly #save = async (): Promise<void> => {
-    const { config, request, plan } = this.#options;
+    const { request, plan } = this.#options;
     this.#isSaved = request.dryRun;
     if (request.dryRun) return;
     await this.#loadOwnOffset();
-    const checkpoints: OperationCheckpoints | undefined = checkpointsOf(config);
-    // Ask over a new connection. An open one may still reach a former primary, which has the effects and shows no
-    // change.
-    if ((await checkpoints?.server?.(null)) !== plan.settings.server)
-      throw new PipelineError(
-        'REPLAY_EFFECTS_LOST',
-        `The SQL store failed over or restarted during the replay ${request.name}, and may have lost effects that the replay had applied.`,
-        'Run the same replay again. It starts over.',
-      );
+    await requireSameStore(this.#options, plan.settings.server);
     await this.#group?.handover?.save((key) => !plan.pending.has(key));
     await this.#confirmFinished();
     await this.#options.handledKeys?.save();

@@ -13,6 +13,7 @@ import { obeysHolds } from './request/options.js';
 import { clearsKeys } from './request/plan-terms.js';
 import { RefusedEvents } from './handover/refused-events.js';
 import type { ReplayWork } from './report/replay.js';
+import { requireSameStore } from './work/same-store.js';
 import { callStartHook } from './work/start-hook.js';
 import { Tally } from './report/tally.js';
 import { keysLeftHeld } from './reading/unfinished.js';
@@ -99,11 +100,12 @@ class SingleUnit implements Units, Unit {
   readonly start: string;
   readonly #replay: UnitsRequest;
   readonly #reader: OpenedWork['reader'];
+  readonly #server: string | undefined;
   #isTaken = false;
 
   constructor(
     replay: UnitsRequest,
-    { start, reader }: OpenedWork,
+    { start, reader, range }: OpenedWork,
     readonly hold: LiveHold | null,
     readonly work: ReplayWork,
     readonly handover: Handover | null,
@@ -112,6 +114,7 @@ class SingleUnit implements Units, Unit {
     this.start = start;
     this.#replay = replay;
     this.#reader = reader;
+    this.#server = range.server;
   }
 
   next(): Promise<Unit | null> {
@@ -125,6 +128,8 @@ class SingleUnit implements Units, Unit {
     if (!this.work.isDone) return;
     const { config, request } = this.#replay;
     this.refused?.refuse();
+    if (rebuildsLive(request) && this.#server !== undefined)
+      await requireSameStore(this.#replay, this.#server);
     await this.handover?.save();
     await this.#replay.handledKeys?.save();
     // An operator may have released the keys since the last check, so that live events came between the replayed ones.

@@ -11,7 +11,7 @@ import type { ReplayWork } from '../report/replay.js';
 
 /** A replay of one log or of several partitions that is ready to start or resume. */
 export interface OpenedWork extends Omit<OpenedReplay, 'range' | 'offset'> {
-  readonly range: Pick<ReplayRange, 'after' | 'until'>;
+  readonly range: Pick<ReplayRange, 'after' | 'until' | 'server'>;
   /** Where this attempt starts. For a resumed replay that is inside the range. */
   readonly start: Position;
   /** @param tally counts the events that are handled, or that a dry run finds */
