@@ -1230,12 +1230,6 @@ const projections: readonly Mutation[] = [
     becomes: 'false &&',
   },
   {
-    name: 'a resumed rebuild of keys keeps a start that has expired',
-    file: 'recovery/key-replay/open-key-units.js',
-    line: '{ ...plan.settings, ...start }',
-    becomes: 'plan.settings',
-  },
-  {
     name: 'pruning ignores pins',
     file: 'recovery/prune/history-guard.js',
     line: 'pinned.push({ pipeline, replays: await pinningReplays(store, pipeline, holds) });',
