@@ -99,6 +99,7 @@ function identityAt(from: LogStart, isOffset: boolean, session: CheckedSession):
   // An audit decodes the backlog twice, and a running owner would release the offset meanwhile, at every attempt.
   if (isOffset) return from.identity;
   // A bare position comes with the current identity, which does not prove that the publication was the same then.
+  // An identity that names a former table is a recorded one.
   const { publicationVersion, auditedTo: _, ...rest } = from.identity;
   const { tableOid, publicationVersion: current } = session.identity;
   return publicationVersion === current && (rest['tableOid'] ?? tableOid) === tableOid ? rest : from.identity;

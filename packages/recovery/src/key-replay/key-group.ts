@@ -130,7 +130,8 @@ export class KeyGroup implements Unit {
     // A key that may be half rebuilt has to be finished, however long it waits.
     const refused = new Set(held.filter((key) => request.mode === 'rebuild' && !inherited.has(key)));
     if (request.mode === 'replay' && !request.dryRun) announceHolds(this.#options, held);
-    // An inherited key comes here even if the plan has left it out, and its problem may have been solved since.
+    // An inherited key comes here even if the plan has left it out, and its problem may have been solved since. One
+    // without events must not stay held for ever, so `#finishRest` releases it.
     const shown = request.plan?.leftOut.filter(
       ({ key, reason }) => inherited.has(key) && !reason.startsWith(NO_EVENTS),
     );

@@ -52,8 +52,8 @@ export async function openKeyUnits(replay: UnitsRequest): Promise<OpenedUnits> {
     for (const key of lock === null ? [] : plan.failed) if (!held.has(key)) plan.defer(key);
     plan.include(held);
     if (request.plan !== undefined) keepTo(request.plan, plan, held);
-    // Find the start again, because entries may have expired since the plan was made. With the old start, their events
-    // would be read twice: from the table and from the log.
+    // Find the start again, because entries may have expired since the plan was made. With the old start, the range
+    // would begin with events that the history lacks.
     const first = request.fromTable ? await tableStart(timeline, new Set(plan.keys)) : null;
     const start = first && {
       start: { after: first.position, identity: timeline.state.identity },
@@ -92,7 +92,7 @@ function keepTo(shown: ReplayPlan, plan: KeyPlan, held: ReadonlySet<string>): vo
     if (covered.has(key)) continue;
     const reason = reasons.get(key);
     if (reason === undefined) throw planChanged('The unfinished run has further keys by now.');
-    // A held key may be half rebuilt. Its group keeps it held if it is still incomplete.
+    // A held key may be half rebuilt. Its group keeps it held.
     if (!held.has(key)) plan.leaveOut(key, reason);
   }
 }

@@ -128,7 +128,7 @@ class SingleUnit implements Units, Unit {
     if (!this.work.isDone) return;
     const { config, request } = this.#replay;
     this.refused?.refuse();
-    if (rebuildsLive(request) && this.#server !== undefined)
+    if (request.mode === 'rebuild' && !request.dryRun && this.#server !== undefined)
       await requireSameStore(this.#replay, this.#server);
     await this.handover?.save();
     await this.#replay.handledKeys?.save();

@@ -19,6 +19,8 @@ import type { ReplayRequest } from '../request/options.js';
  * | begun   | `spoiledBy` in others  | It may clear its keys, so the other replays of those must start over.          |
  * | spoiled | `spoiledBy`            | Its saved progress is void. It can be so in any state.                         |
  * | ended   | `by` is `ENDED_REPLAY` | It is unfinished and has no process. With `automatic`, the owner finishes it.  |
+ *
+ * `keys release` ends the entries of a process that is still running, so their `by` also names that: see `takenFromProcess`.
  */
 
 /** One attempt at a replay, or at a group of its keys. */
